@@ -2,6 +2,7 @@
 """Runs the examples of docs/guides/clusters.md as they are printed, on three managers with both drivers.
 
 Only the image debian:12 and the folder of the backups are replaced."""
+import json
 import re
 import sys
 from collections.abc import Callable
@@ -81,12 +82,20 @@ def make_primary(cluster: Managers, db: Database, wanted: Callable[[Machine], bo
     raise AssertionError("the primary is not on the wanted node")
 
 
+def etcd_term(cluster: Managers) -> int:
+    status = json.loads(cluster.exec(cluster.running("pg_etcd")[0], "etcdctl", "endpoint", "status", "--cluster", "-w", "json"))
+    return int(max(member["Status"]["raftTerm"] for member in status))
+
+
 def cut_off(cluster: Managers, writer: Writer, node: Machine) -> None:
-    """The node's own writer goes on calling the former primary, which must acknowledge nothing."""
+    """The node's own writer goes on calling the former primary, which must acknowledge nothing.
+    Without pre-vote, the node's etcd begins a new term every two seconds at the latest, and deposes the others' leader when it returns."""
+    term = etcd_term(cluster)
     cluster.unplug(node)
     writer.wait_writing()
     cluster.plug(node)
     cluster.wait_well()
+    assert wait_for(lambda: etcd_term(cluster), 60, "all members of etcd to answer", every=1) - term < 8
 
 
 def lose_power(cluster: Managers, writer: Writer, node: Machine) -> None:

@@ -24,7 +24,7 @@ services:
 
   etcd:
     image: patroni:1
-    command: etcd --data-dir /data/etcd --auto-compaction-retention 1h
+    command: etcd --data-dir /data/etcd --auto-compaction-retention 1h --pre-vote
     hostname: etcd-{{.Task.Slot}}
     networks: [etcd]
     volumes: ["etcd:/data"]
