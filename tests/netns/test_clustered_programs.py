@@ -139,10 +139,12 @@ def test_postgresql_loses_no_acknowledged_row(cluster: Managers) -> None:
     observe("drain", lambda: drain_and_return(cluster, db))
     observe("reboots in turn", cluster.reboot_in_turn)
 
-    node = make_primary(cluster, db, lambda m: m is not cluster.leader())
-    assert observe("a primary is cut off", lambda: cut_off(cluster, writer, node))["changes"] == 1
-    node = make_primary(cluster, db, lambda m: m is cluster.leader())
-    assert observe("the leader's primary is cut off", lambda: cut_off(cluster, writer, node))["changes"] == 1
+    for name, leads in ("a primary is cut off", False), ("the leader's primary is cut off", True):
+        node = make_primary(cluster, db, lambda m: (m is cluster.leader()) == leads)
+        timeline = db.timeline()
+        assert observe(name, lambda: cut_off(cluster, writer, node))["changes"] == 1
+        assert db.timeline() == timeline + 1
+
     observe("a primary loses power", lambda: lose_power(cluster, writer, cluster.node_of(db.primary())))
     observe("a reboot of all", cluster.reboot_at_once)
 

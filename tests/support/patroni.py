@@ -112,6 +112,10 @@ class Database:
                 print(said.stdout, said.stderr)
             raise
 
+    def timeline(self) -> int:
+        """Each promotion begins a new timeline, also that of the member that was the primary before."""
+        return int(self.ask("SELECT pg_walfile_name(pg_current_wal_lsn())")[0][:8], 16)
+
     def lost(self, rows: list[Row]) -> set[str]:
         return {row.id for row in rows} - set(self.ask("SELECT id FROM notes"))
 
