@@ -80,6 +80,7 @@ MAY = {
     "control/net": ["base/", "control/loop/", "control/model/", "control/net/"],
     "control/manager": ["base/", "control/model/", "control/net/", "control/blocking/", "control/manager/", "dataplane/state/state.h", "dataplane/state/inside.h"],
     "control/manager/admission": ["base/", "control/model/", "control/manager/", "control/distribution/ref.h"],
+    "control/migrate": [*BELOW_FEATURES, "control/migrate/", "control/features/backups/", "control/features/volumes/"],
     "control/findings": ["base/", "control/findings/", "control/manager/feature/"],
     "control/effects": ["base/", "dataplane/dp.h", "control/manager/store/restoring.h",
                         *(f"control/{d}/" for d in ("model", "manager/feature", "rpc", "process", "findings", "effects"))],

@@ -53,6 +53,8 @@ void store_free(struct store *s);
  * the next level: a field (marked SCH_SINCE), a kind of object, an operation. It is used only when all managers understand it.
  */
 extern const unsigned store_level_known; /* of this program */
+/* This is the level of 0.5.0, the oldest version that works together with this one. */
+constexpr unsigned STORE_LEVEL_OLDEST = 23;
 /* What all managers of the cluster understand. It never falls. A program that knows less cannot read the store. */
 unsigned store_level(const struct store *s);
 

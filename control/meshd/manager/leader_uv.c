@@ -16,6 +16,7 @@
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/roots.h"
 #include "control/meshd/manager/run_requests.h"
+#include "control/migrate/store.h"
 #include "control/model/objects/network.h"
 #include "control/model/wire/tasks.h"
 
@@ -150,6 +151,24 @@ static void step_dispatcher(struct manager *mgr, struct store_tx *tx)
 		         (long long)(disp_config_of(manager_heartbeat_ns(mgr)).doubt_ns / NS_PER_SEC));
 }
 
+static void propose(struct manager *mgr, struct store_tx *tx)
+{
+	CLEAN_BUF struct buf cmd = { 0 };
+	store_tx_encode(tx, &cmd);
+	mgr->in_flight = true;
+	raft_node_propose(mgr->raft, cmd.data, cmd.len, on_committed, mgr);
+}
+
+static void migrate(struct manager *mgr)
+{
+	struct store_tx *tx = store_tx_new(mgr->store, clock_wall_ns());
+	mgr->migrated = !migrate_store(tx);
+	if (!mgr->migrated)
+		propose(mgr, tx);
+	store_tx_free(tx);
+	arm(mgr);
+}
+
 static void decide(struct manager *mgr)
 {
 	struct turn_piece piece;
@@ -164,10 +183,7 @@ static void decide(struct manager *mgr)
 	int64_t jobs_at = jobs_pass(mgr->jobs, tx);
 	mgr->orch_at = MIN(mgr->orch_at, jobs_at);
 	if (store_tx_changes(tx)) {
-		CLEAN_BUF struct buf cmd = { 0 };
-		store_tx_encode(tx, &cmd);
-		mgr->in_flight = true;
-		raft_node_propose(mgr->raft, cmd.data, cmd.len, on_committed, mgr);
+		propose(mgr, tx);
 	} else {
 		disp_settled(mgr->disp, true);
 		jobs_settled(mgr->jobs, true);
@@ -196,7 +212,9 @@ static void on_timer(uv_timer_t *t)
 	struct manager *mgr = CONTAINER_OF(t, struct manager, timer);
 	if (!mgr->orch || mgr->in_flight)
 		return;
-	if (mgr->knows)
+	if (!mgr->migrated)
+		migrate(mgr);
+	else if (mgr->knows)
 		decide(mgr);
 	else
 		learn(mgr);
@@ -320,7 +338,7 @@ void leader_set(struct manager *mgr, bool leads)
 		mgr->orch = orch_new(mgr->store, &mgr->m->rng);
 		orch_zones(mgr->orch, load_zone);
 		orch_may_ask(mgr->orch);
-		mgr->knows = mgr->tells = false;
+		mgr->migrated = mgr->knows = mgr->tells = false;
 		store_watch(mgr->store, on_store, mgr);
 		mgr->jobs = open_jobs(mgr);
 		manager_set_synced(mgr);

@@ -51,6 +51,7 @@ struct manager {
 	struct map rate_limits;                  /* trust.c: node id -> struct rate_limit */
 	uv_timer_t timer;
 	bool in_flight, closing;
+	bool migrated;                           /* this leader has converted what earlier versions stored */
 	bool knows;                              /* orchestrator and disp know all tasks */
 	bool tells;                              /* there are more messages for nodes */
 	bool moves_changed;                      /* so may have the lists of moves */

@@ -120,8 +120,6 @@ static void raise_level(struct manager *mgr, struct store_tx *tx, const struct r
 	if (!now || level <= store_level(mgr->store))
 		return;
 	struct md_cluster *c = store_tx_edit(tx, STORE_CLUSTER, now->meta.id);
-	if (c->level < MD_VOLUMES_LEVEL && level >= MD_VOLUMES_LEVEL)
-		c->volumes_since = store_tx_now(tx);
 	c->level = level;
 	log_info("all managers run a version that understands level %u: what it adds can be used, and earlier "
 	         "versions cannot manage this swarm any more",

@@ -1,0 +1,10 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: the rows of the store's table (store.c). Each sees the committed results of those before it. */
+#pragma once
+
+#include "control/manager/store/store.h"
+
+/* A conversion that may meet more objects than this returns after so many, and is called again. */
+constexpr size_t MIGRATE_OBJECTS_MAX = 200;
+
+void migrate_level(struct store_tx *tx);
