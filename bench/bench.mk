@@ -1,16 +1,24 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Benchmarks of the data plane and what only they need.
+# The benchmarks. Each prints a table with its peers, and writes JSON.
 
 # bench-X installs the peers; run-bench-X leaves out those that are missing. tests/netns/test_benchmarks.py runs each for a moment.
 # RESULTS is the directory for the JSON, ARGS has options for a benchmark that is written in C.
 RESULTS ?= $(B)
+BENCH_SRC := $(wildcard bench/*.c)
+BENCHES := $(patsubst bench/%.c,$(B)/bench/%,$(BENCH_SRC))
+$(call obj,$(BENCH_SRC)): | $(SKELS)
+$(BENCHES): $(B)/%: $(B)/obj/%.o $(LIBS)
+	@echo "  LINK  $@"; mkdir -p $(@D)
+	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $< -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
+# A data plane starts its resolver from it.
+$(BENCHES) $(B)/bench/path: | $(B)/mesh-shim
 .PHONY: benchmarks
 benchmarks: $(BENCHES) $(B)/bench/packet $(B)/bench/path $(B)/bench/echo-server
 run-check-wide: benchmarks
 
 $(B)/bpf/wrap.bpf.o $(B)/bpf/peer.bpf.o: $(B)/bpf/%.bpf.o: bench/bpf/%.bpf.c $(wildcard bench/bpf/*.h)
 	@echo "  BPF   $<"; mkdir -p $(@D)
-	$(Q)$(CLANG) -O2 -g -target bpf -mcpu=v3 -I. -I/usr/include/$(MULTIARCH) -Wall $(WARN_ERROR) -c -o $@ $<
+	$(Q)$(CLANG) $(BPF_FLAGS) -c -o $@ $<
 $(B)/gen/wrap.skel.h $(B)/gen/peer.skel.h: $(B)/gen/%.skel.h: $(B)/bpf/%.bpf.o
 	@mkdir -p $(@D)
 	$(Q)bpftool gen skeleton $< name $*_bpf > $@.tmp && mv $@.tmp $@
@@ -44,7 +52,7 @@ bench-peers: deps
 # The server of the demo image, for paths that end at no task.
 $(B)/bench/echo-server: tests/images/echo.c
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) $(LANGUAGE_FLAGS) -D_GNU_SOURCE -O2 -Wall -o $@ $<
+	$(Q)$(CC) $(LANGUAGE) -O2 -Wall -o $@ $<
 .PHONY: bench-through
 bench-through: deps ## CPU time through real daemons and tasks, beside routing and a model of Swarm (ROUNDS=200)
 	$(THEN) run-bench-through
@@ -191,6 +199,65 @@ bench-host-rules: deps ## connections and DNS questions with and without a rule 
 	$(THEN) run-bench-host-rules
 run-bench-host-rules: all images $(B)/bench/slices $(B)/bench/questions
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/host_rules.py
+
+.PHONY: bench-scheduler bench-tasks bench-update bench-replace bench-autoscale bench-wake
+bench-scheduler: deps ## placements a second at 1 000 and 5 000 simulated nodes
+	$(THEN) run-bench-scheduler
+run-bench-scheduler: $(B)/bench/scheduler
+	$(Q)$(B)/bench/scheduler -o $(RESULTS)/bench-scheduler.json $(ARGS)
+bench-tasks: deps ## life of tasks: create, kill, cut; memory; creations a second
+	$(THEN) run-bench-tasks
+run-bench-tasks: all images
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/tasks.py
+bench-update: deps ## an open loop of requests while services change: what fails, how late (WORD="..." picks)
+	$(THEN) run-bench-update
+run-bench-update: all images $(B)/bench/loadgen
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/update.py $(WORD)
+bench-replace: deps ## TASKS (300) tasks come up, are replaced and go; a service beside them
+	$(THEN) run-bench-replace
+run-bench-replace: all images
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/replace.py
+
+# The load of a tutorial takes 15 minutes; CLIENTS=100 SECONDS=30 DOWN=10s is a short one.
+bench-autoscale: deps ## how tasks and machines follow 500 clients, and go down again
+	$(THEN) run-bench-autoscale
+run-bench-autoscale: all images $(B)/bench/loadgen
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/autoscale.py
+bench-wake: deps ## the first byte of a service that sleeps, beside systemd's socket activation
+	$(THEN) run-bench-wake
+run-bench-wake: all images
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/wake.py
+
+.PHONY: bench-push run-bench-push
+bench-push: deps ## from the webhook of a push to the first new task
+	$(THEN) run-bench-push
+run-bench-push: all images
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/push.py
+.PHONY: bench-watch run-bench-watch
+bench-watch: deps ## the CPU that swarm update --notify adds to three nodes with 200 services
+	$(THEN) run-bench-watch
+run-bench-watch: all images
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/watch.py
+
+.PHONY: bench-volumes
+bench-volumes: deps ## PostgreSQL moves to another node under writes, beside rsync by hand (MB=1000 ROUNDS=3)
+	$(Q)tests/deps.sh only postgresql rsync
+	$(THEN) run-bench-volumes
+run-bench-volumes: all images
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/volumes.py
+
+.PHONY: bench-backup
+bench-backup: deps ## three nights of the cluster's backups and the daemons' memory, beside restic by hand (MB=200, and ten times that)
+	$(THEN) run-bench-backup
+run-bench-backup: all images
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/backup.py
+
+.PHONY: bench-transfer
+bench-transfer: deps ## one large file in a first backup and in a move, beside restic and rsync by hand (MB=2000 ROUNDS=3 WORD="backup move")
+	$(Q)tests/deps.sh only rsync
+	$(THEN) run-bench-transfer
+run-bench-transfer: all images
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/transfer.py
 
 # These are the benchmarks of docs/performance.md, each with the variables that its figures are measured with.
 ONLY ?= packet through stream capacity store update tasks wake release address dns

@@ -13,7 +13,7 @@ LIMIT = 512
 
 
 def dump(path, *args):
-    return subprocess.run(["llvm-objdump", *args, path], capture_output=True, text=True, check=True).stdout.splitlines()
+    return subprocess.run(["llvm-objdump-22", *args, path], capture_output=True, text=True, check=True).stdout.splitlines()
 
 
 def read(path):

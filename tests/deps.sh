@@ -1,25 +1,24 @@
 #!/bin/sh
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Installs missing Debian packages. docs/architecture.md says what the product needs them for.
+# Installs missing Debian packages; GCC 16 is not among them. docs/architecture.md says what the product needs them for.
 #   tests/deps.sh [demo|long]      demo: without packages that only tests need; long: with those of the long tests
 #   tests/deps.sh only PACKAGE...  these, for a target that needs more
 set -eu
-build="gcc git make clang llvm pkg-config bpftool linux-libc-dev
+build="git make binutils clang-22 pkg-config bpftool libc6-dev linux-libc-dev
  libuv1-dev libnl-3-dev libnl-route-3-dev libmnl-dev libnftnl-dev libbpf-dev libelf-dev zlib1g-dev libzstd-dev
  libwolfssl-dev libgnutls28-dev nettle-dev libcurl4-openssl-dev libmicrohttpd-dev libjansson-dev libyaml-dev libsmartcols-dev libpcre2-dev libseccomp-dev
  node-xterm libjs-xterm libjs-codemirror"
 run="crun iproute2 nftables util-linux mount xz-utils bzip2 golang-github-containers-common ca-certificates"
-test="libcmocka-dev libldns-dev libclang-rt-dev lld python3 python3-pytest python3-pytest-xdist python3-pytest-timeout python3-docker docker-compose
- docker-registry apache2-utils buildah netavark aardvark-dns ethtool openssh-server openssh-client cppcheck clang-format shellcheck pyflakes3 lua-check
+test="libcmocka-dev libldns-dev libclang-rt-22-dev lld-22 llvm-22 python3 python3-pytest python3-pytest-xdist python3-pytest-timeout python3-docker docker-compose
+ docker-registry apache2-utils buildah netavark aardvark-dns ethtool openssh-server openssh-client clang-tidy-22 clang-format-22 shellcheck pyflakes3 lua-check
  debhelper lintian build-essential patchelf procps mypy libfaketime libarchive-tools zstd restic iptables ipset e2fsprogs xfsprogs iperf3 wrk wireguard-tools
  chromium fonts-dejavu-core node-typescript eslint fail2ban uacme pebble openssl bird2 python3-msgpack python3-yaml python3-grpcio python3-hpack rclone fuse3 hcloud-cli rsync gunicorn"
 # apt would remove another syslog daemon for it.
 [ -e /usr/sbin/syslog-ng ] || [ -e /sbin/syslogd ] || test="$test rsyslog rsyslog-gnutls"
-# The tests load the BPF programs as the clang of each supported release compiles them, where this release has it.
 # shellcheck disable=SC1091 # the file of this machine
 case $(. /etc/os-release 2>/dev/null && echo "${VERSION_CODENAME:-}") in
-bookworm) test="$test clang-14 clang-19 prometheus" ;; # promtool has a package of its own only from Debian 13 on
-trixie) test="$test acme.sh clang-19 promtool" ;;
+bookworm) test="$test prometheus" ;; # promtool has a package of its own only from Debian 13 on
+trixie) test="$test acme.sh promtool" ;;
 esac
 demo="busybox-static haproxy jq curl skopeo umoci"
 wanted="$build $run $demo"

@@ -100,7 +100,7 @@ def oldest_known(commit: str) -> str:
         return commit
 
     first = git("rev-list", "--max-parents=0", "HEAD").split()[0]
-    print(f"this clone lacks {commit}, so only lines newer than {first[:8]} are checked for a nested ?:", file=sys.stderr)
+    print(f"this clone lacks {commit}, so only lines newer than {first[:8]} are checked", file=sys.stderr)
     return first
 
 

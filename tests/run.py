@@ -46,16 +46,15 @@ OTHER_PARTS = """The rest of the tests:
 class Scope:
     env: dict[str, str]  # defaults
     runs: dict[str, list[list[str]]]  # the arguments of each run of a program; test_path takes the number of a mode
-    other_compilers: list[str]  # tests that also run with the BPF programs of another clang (tests/bpf/compilers.mk)
     seeds: dict[str, int] = field(default_factory=dict)  # of single simulators
 
 
 SCOPES = {
-    "quick": Scope({"MESH_SIM_SEEDS": "10", "MESH_SEEDS": "20"}, {"bpf/test_path": [["0"]], "bpf/test_handover": []}, []),
-    "check": Scope({"MESH_FUZZ_PERCENT": "10", "MESH_SEEDS": "30"}, {"bpf/test_path": [["0"], ["1"], ["3"], ["7"]]}, ["test_programs"],
+    "quick": Scope({"MESH_SIM_SEEDS": "10", "MESH_SEEDS": "20"}, {"bpf/test_path": [["0"]], "bpf/test_handover": []}),
+    "check": Scope({"MESH_FUZZ_PERCENT": "10", "MESH_SEEDS": "30"}, {"bpf/test_path": [["0"], ["1"], ["3"], ["7"]]},
                    {"test_cluster": 50, "test_core": 30, "test_managers": 30, "test_pools": 30}),
-    "seeds": Scope({"MESH_SIM_SEEDS": "1000"}, {}, [], {"test_features": 5000}),
-    "all": Scope({}, {}, ["test_programs", "test_handover"]),
+    "seeds": Scope({"MESH_SIM_SEEDS": "1000"}, {}, {"test_features": 5000}),
+    "all": Scope({}, {}),
 }
 
 
@@ -111,8 +110,8 @@ def workers_for(cpus: int, memory_gb: int) -> int:
     return max(1, min(2 * cpus, memory_gb, 16))
 
 
-def programs(a: argparse.Namespace, rings: list[str], tally: Tally) -> Iterator[Program]:
-    """The first part runs each program from one build. The rest has the other builds: the sanitized simulators, and those of other compilers."""
+def programs(a: argparse.Namespace, rings: list[str]) -> Iterator[Program]:
+    """The first part runs each program from one build. The rest has the sanitized simulators."""
     scope = SCOPES[a.scope]
     for ring in rings:
         for source in sorted(glob.glob(os.path.join(ROOT, "tests", ring, "**", "test_*.c"), recursive=True)):
@@ -124,20 +123,6 @@ def programs(a: argparse.Namespace, rings: list[str], tally: Tally) -> Iterator[
                 yield from (Program(sanitized if a.sanitized and ring != "sim" else plain, args=args) for args in scope.runs.get(name, [[]]))
             if a.part != "first" and ring == "sim" and a.sanitized:  # a seed takes many times as long there
                 yield Program(sanitized, {"MESH_SIM_SEEDS": str(a.sanitized_seeds), "SEEDS": "1"})
-        if a.part != "first" and ring == "bpf":
-            yield from of_other_compilers(a, scope.other_compilers, tally)
-
-
-def of_other_compilers(a: argparse.Namespace, tests: list[str], tally: Tally) -> Iterator[Program]:
-    for clang in "clang-14", "clang-19":
-        found, usual = shutil.which(clang), shutil.which("clang")
-        for path in (os.path.abspath(os.path.join(a.build, clang, test)) for test in tests):
-            if a.word not in path or (found and usual and os.path.samefile(found, usual)):
-                continue
-            if found:
-                yield Program(path)
-            else:
-                tally.skips.append(f"{os.path.relpath(path, ROOT)}: probed for {clang}: not installed")
 
 
 def sanitizer_options(folder: str) -> dict[str, str]:
@@ -191,7 +176,7 @@ def run_c(a: argparse.Namespace, program: Program, tally: Tally) -> None:
 def run_c_rings(a: argparse.Namespace, rings: list[str], jobs: int, tally: Tally) -> None:
     if rings:
         with tally.phase(", ".join(rings)), ThreadPoolExecutor(jobs) as pool:
-            list(pool.map(lambda program: run_c(a, program, tally), programs(a, rings, tally)))
+            list(pool.map(lambda program: run_c(a, program, tally), programs(a, rings)))
 
 
 def count_report(report: str, tally: Tally) -> None:

@@ -7,17 +7,25 @@
 #include "cli/core/program.h"
 #include "cli/core/show.h"
 #include "cli/core/units.h"
-#include "cli/machine/scripts.h"
 
 #define OUTPUT_MAX (256u << 20)
 #define OUTPUT_BEGINS "mesh-adopt-output" /* a login shell may print something before it */
 
-extern const char steps_common[], steps_volumes[], steps_docker[], steps_meshd[], steps_machine[];
-SCRIPT(steps_common, "cli/adopt/steps/common.sh");
-SCRIPT(steps_volumes, "cli/adopt/steps/volumes.sh");
-SCRIPT(steps_docker, "cli/adopt/steps/docker.sh");
-SCRIPT(steps_meshd, "cli/adopt/steps/meshd.sh");
-SCRIPT(steps_machine, "cli/adopt/steps/machine.sh");
+static const char steps_common[] = {
+#embed "steps/common.sh" suffix(, 0)
+};
+static const char steps_volumes[] = {
+#embed "steps/volumes.sh" suffix(, 0)
+};
+static const char steps_docker[] = {
+#embed "steps/docker.sh" suffix(, 0)
+};
+static const char steps_meshd[] = {
+#embed "steps/meshd.sh" suffix(, 0)
+};
+static const char steps_machine[] = {
+#embed "steps/machine.sh" suffix(, 0)
+};
 
 /* ---- machines ---- */
 

@@ -7,7 +7,7 @@ $(B)/gen/page_files.c: cli/dashboard/embed.sh cli/dashboard/libraries.sh $(PAGE_
 	$(Q)cli/dashboard/embed.sh cli/dashboard/page $(B)/gen/page-lib >$@.tmp && mv $@.tmp $@
 $(B)/obj/page_files.o: $(B)/gen/page_files.c
 	@echo "  CC    $<"; mkdir -p $(@D)
-	$(Q)$(CC) $(ALL_CFLAGS) -c -o $@ $<
+	$(Q)$(CC) $(ALL_CFLAGS) --embed-dir=. -c -o $@ $<
 $(B)/meshctl: $(B)/obj/page_files.o
 $(call obj,cli/dashboard/server.c): $(B)/gen/microhttpd_soname.h
 

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Writes a C file that has the page's files and the table page_files (dashboard.h). The assembler reads the files.
+# Writes a C file that has the page's files and the table page_files (dashboard.h).
 #   embed.sh PAGE LIBRARIES     serves the folder PAGE at /, and the folder LIBRARIES at /lib/
 set -eu
 page=$1 libraries=$2
@@ -14,11 +14,7 @@ for file in $files; do
 	"$libraries"/*) path=/lib${file#"$libraries"} ;;
 	*) path=${file#"$page"} ;;
 	esac
-	printf '__asm__(".pushsection .rodata\\npage_%s:\\n.incbin \\"%s\\"\\npage_%s_end:\\n.popsection\\n");\n' "$n" "$file" "$n"
-	printf 'extern __attribute__((visibility("hidden"))) const char page_%s[], page_%s_end[];\n' "$n" "$n"
-	table="$table { \"$path\", page_$n, page_${n}_end },"
+	printf 'static const char page_%s[] = {\n#embed "%s"\n};\n' "$n" "$file"
+	table="$table { \"$path\", page_$n, page_$n + sizeof(page_$n) },"
 done
 echo "const struct page_file page_files[] = {$table { NULL } };"
-# A compiler cache does not see what the assembler reads.
-# shellcheck disable=SC2086
-echo "__attribute__((used)) static const char sum[] = \"$(cat $files </dev/null | cksum)\";"

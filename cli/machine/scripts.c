@@ -1,8 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/machine/scripts.h"
 
-SCRIPT(script_check, "cli/machine/check.sh");
-SCRIPT(script_install, "cli/machine/install.sh");
-SCRIPT(script_remove, "cli/machine/remove.sh");
-SCRIPT(script_pack, "cli/machine/pack.sh");
-SCRIPT(script_describe, "cli/machine/describe.sh");
+const char script_check[] = {
+#embed "check.sh" suffix(, 0)
+};
+const char script_install[] = {
+#embed "install.sh" suffix(, 0)
+};
+const char script_remove[] = {
+#embed "remove.sh" suffix(, 0)
+};
+const char script_pack[] = {
+#embed "pack.sh" suffix(, 0)
+};
+const char script_describe[] = {
+#embed "describe.sh" suffix(, 0)
+};

@@ -12,6 +12,7 @@ import subprocess
 import pytest
 
 from docker_client import client_version
+from meshlab import CC
 
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -30,7 +31,7 @@ def serve(tmp_path_factory):
                           check=True, capture_output=True, text=True).stdout.split()
     flags = ["-fsanitize=address,undefined"] if "san-" in os.path.basename(BUILD) else []
     archives = [os.path.join(BUILD, f"lib{n}.a") for n in ("control", "dataplane", "base")]
-    subprocess.run(["gcc", "-std=gnu2x", "-D_GNU_SOURCE", "-O1", "-g", *flags, "-I.", "-o", out, "tests/api/serve.c",
+    subprocess.run([*CC, "-std=gnu23", "-D_GNU_SOURCE", "-O1", "-g", *flags, "-I.", "-o", out, "tests/api/serve.c",
                     "-Wl,--start-group", *archives, "-Wl,--end-group", *libs, "-lm", "-pthread"], check=True, cwd=ROOT)
     return out
 

@@ -10,7 +10,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 APT = """#!/bin/sh
 echo "$*" >>"$LOG"
 [ "$1" = install ] || { : >"$LOG.lists"; exit 0; }
-[ -e "$LOG.lists" ] || { echo "E: Unable to locate package gcc"; exit 100; }
+[ -e "$LOG.lists" ] || { echo "E: Unable to locate package git"; exit 100; }
 for link in ${ENABLES:-}; do mkdir -p "$SYSTEMD_UNITS/${link%/*}"; : >"$SYSTEMD_UNITS/$link"; done
 echo "Need to get 9 MB of archives."; echo "Unpacking a"; echo "Unpacking b"; echo "Setting up a"; exit "${FAILS:-0}"
 """
@@ -28,7 +28,7 @@ def deps(tmp_path, *args, **env):
 def test_demo_installs_what_it_needs_and_says_so(tmp_path):
     p = deps(tmp_path, "demo")
     said = p.stdout.splitlines()
-    assert p.returncode == 0 and said[0].startswith("installing ") and " gcc " in said[0]
+    assert p.returncode == 0 and said[0].startswith("installing ") and " clang-22 " in said[0]
     assert said[1:] == ["  reading Debian's lists of packages, then again", "  Need to get 9 MB of archives.", "  unpacking", "  setting up"]
     asked = (tmp_path / "log").read_text()
     assert "crun" in asked and "curl" in asked and "libcmocka" not in asked and "docker-registry" not in asked

@@ -7,6 +7,7 @@ import os
 import subprocess
 import sys
 
+import compiler
 from machines import RELEASES, SOURCE, Failed, Machine, copy_out, run, site
 
 MADE = {"deb": "meshd_*.deb", "tarball": "mesh-*.tar.gz"}
@@ -25,6 +26,7 @@ def main() -> None:
         root = s.cache / name
         if not root.exists():
             s.install(a.debian, root)
+        compiler.copy_into(root)
         # A file that was edited during the last build is older than the object that was made of its earlier text.
         built, copied = root / "built", root / "copied"
         copied.touch()

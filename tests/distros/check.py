@@ -3,7 +3,8 @@
 """Runs every command of README.md on fresh machines with Debian 12 and 13, and prints `N passed, N failed, N skipped`.
 
 The commands below the heading "On real machines" run on the first of three machines with systemd, the others on a fourth one.
-Each begins without packages. build/ goes from one to the other, so nothing is compiled twice. The cluster then goes through reboots.py, life.py and recovery.py."""
+Each begins without packages, and those that build get this machine's GCC 16.
+build/ goes from one to the other, so nothing is compiled twice. The cluster then goes through reboots.py, life.py and recovery.py."""
 import argparse
 import functools
 import re
@@ -12,6 +13,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+import compiler
 import life
 import reboots
 import recovery
@@ -79,6 +81,7 @@ class Run:
 
     def alone(self, lines: list[str]) -> Machine:
         m = Machine(self.site, self.root("desk"), "desk", 9)
+        compiler.copy_into(m.root)
         self.site.copy_source(m.root / "src")
         for command in lines:
             self.type(m, command)
@@ -89,6 +92,7 @@ class Run:
 
     def cluster(self, lines: list[str], desk: Machine) -> None:
         roots = [self.root(f"m{k}") for k in (1, 2, 3)]
+        compiler.copy_into(roots[0])
         (desk.root / "src").rename(roots[0] / "src")
         (roots[2] / "etc/apt/apt.conf.d/60provider").write_text('APT::Install-Recommends "false";\n')
         first, *others = all_of = [Server(self.site, root, root.name, k) for k, root in enumerate(roots, 1)]

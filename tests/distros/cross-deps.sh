@@ -4,7 +4,7 @@
 # the demo's image needs that architecture's busybox, which replaces the native one.
 #   cross-deps.sh ARCH TRIPLET
 set -eu
-wanted="gcc gcc-$(echo "$2" | tr _ -) git clang llvm bpftool qemu-user python3 skopeo umoci jq curl openssl iproute2 tzdata"
+wanted="gcc gcc-$(echo "$2" | tr _ -) git clang-22 bpftool qemu-user python3 skopeo umoci jq curl openssl iproute2 tzdata"
 wanted="$wanted zstd xz-utils bzip2 libarchive-tools attr node-xterm libjs-xterm libjs-codemirror"
 for p in libc6-dev pkgconf busybox-static $(grep -v '^#' "$(dirname "$0")/../deps.sh" | grep -oE '\b[a-z][a-z0-9-]*-dev\b' | grep -v clang); do
 	wanted="$wanted $p:$1"

@@ -87,7 +87,7 @@ class Site:
         mirror.use_apt_proxy()
         # This thread is in the switch's network namespace, and so are the sockets and processes that it makes.
         self.switch = concurrent.futures.ThreadPoolExecutor(1)
-        mirror.serve(self.switch.submit(self.make_switch).result(), self.url, cache / "packages")
+        mirror.serve(self.switch.submit(self.make_switch).result(), self.url, mirror.find_mirror("SECURITY_MIRROR", "-security"), cache / "packages")
 
     def make_switch(self) -> socket.socket:
         if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET):
@@ -133,7 +133,8 @@ class Site:
         new = self.work / "new"
         run("cp", "-a", "--reflink=auto", base, new)
         dates = "".join(f'{name} "{value}";\n' for name in ("Acquire::Check-Date", "Acquire::Check-Valid-Until") if (value := mirror.apt_setting(name)))
-        for path, text in {"apt/sources.list": f"deb http://{SWITCH}/ {RELEASES[release]} main\n",
+        sources = f"deb http://{SWITCH}/debian {RELEASES[release]} main\ndeb http://{SWITCH}/security {RELEASES[release]}-security main\n"
+        for path, text in {"apt/sources.list": sources,
                            "apt/apt.conf.d/50site": dates + 'Acquire::Languages "none";\n',
                            "dpkg/dpkg.cfg.d/site": "force-unsafe-io\n",
                            "resolv.conf": f"nameserver {SWITCH}\n"}.items():

@@ -18,19 +18,19 @@ def apt_setting(name: str) -> str:
     return out.partition("\n")[0]
 
 
-def find_mirror() -> str:
-    """The URL in $MIRROR, else the one from which apt gets this machine's release of Debian."""
-    if os.environ.get("MIRROR"):
-        return os.environ["MIRROR"].rstrip("/")
+def find_mirror(variable: str = "MIRROR", suffix: str = "") -> str:
+    """The URL in that variable, else the one from which apt gets this machine's release of Debian, or its archive with that suffix."""
+    if os.environ.get(variable):
+        return os.environ[variable].rstrip("/")
     targets = subprocess.run(["apt-get", "indextargets", "--no-release-info", "--format", "$(RELEASE) $(REPO_URI)"], capture_output=True, text=True,
                              check=True).stdout
     for release, _, url in (line.rstrip("/").partition(" ") for line in targets.splitlines()):
-        if release in ("bookworm", "trixie", "stable", "oldstable"):
+        if release in (name + suffix for name in ("bookworm", "trixie", "stable", "oldstable")):
             if url.startswith("mirror+file:"):  # a list of mirrors, as in Debian's cloud images
                 url = re.findall(r"^https?://\S+", Path(url.partition(":")[2]).read_text(), re.M)[0]
             if "debian" in url.rpartition("/")[2] or "debian" in url.split("/")[2]:
                 return url.rstrip("/")
-    raise SystemExit("apt's sources name no mirror of Debian 12 or 13: set MIRROR to the URL of one")
+    raise SystemExit(f"apt's sources name no mirror of Debian 12{suffix} or 13{suffix}: set {variable} to the URL of one")
 
 
 def use_apt_proxy() -> None:
@@ -41,22 +41,24 @@ def use_apt_proxy() -> None:
             os.environ.setdefault(f"{scheme}_proxy", proxy)
 
 
-def serve(listener: socket.socket, mirror: str, packages: Path) -> None:
-    """Answers requests for the mirror's files on listener, in threads, until the program ends."""
+def serve(listener: socket.socket, mirror: str, security: str, packages: Path) -> None:
+    """Answers requests for the files of the two archives, below /debian and /security, on listener, in threads, until the program ends."""
     packages.mkdir(parents=True, exist_ok=True)
 
     class Handler(http.server.BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
 
         def do_GET(self) -> None:
-            if not re.fullmatch(r"/(dists|pool)(/\w[\w.+~%-]*)+", self.path):
+            asked = re.fullmatch(r"/(debian|security)(/(?:dists|pool)(?:/\w[\w.+~%-]*)+)", self.path)
+            if not asked:
                 return self.send_error(404)
+            url = (mirror if asked[1] == "debian" else security) + asked[2]
             kept = packages / self.path.rpartition("/")[2]
-            keep = self.path.startswith("/pool/")  # a name there never gets other contents
+            keep = asked[2].startswith("/pool/")  # a name there never gets other contents
             with tempfile.NamedTemporaryFile(dir=packages) as new:
                 if not (keep and kept.exists()):
                     try:
-                        with urllib.request.urlopen(mirror + self.path, timeout=120) as answer:
+                        with urllib.request.urlopen(url, timeout=120) as answer:
                             shutil.copyfileobj(answer, new)
                             if int(answer.headers.get("Content-Length", new.tell())) != new.tell():
                                 raise OSError("the answer is cut short")

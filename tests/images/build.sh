@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Makes the demo images mesh-demo:1 and mesh-demo:2 (busybox and the echo server) as one docker archive.
 #   tests/images/build.sh OUTPUT.tar
-# For another architecture: CROSS is its name in Debian, TOOL_PREFIX that of its gcc, EMULATOR runs its programs.
+# For another architecture: CROSS is its name in Debian, CC compiles for it, and EMULATOR runs its programs.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 out=$1
@@ -10,7 +10,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir -p "$(dirname "$out")"
 # shellcheck disable=SC2086 # CC may have several words
-${CC:-${TOOL_PREFIX:-}gcc} -std=gnu2x -D_GNU_SOURCE -O2 -Wall -static -o "$work/echo" "$here/echo.c" 2>"$work/log" || { cat "$work/log" >&2; exit 1; }
+${CC:-gcc} -std=gnu23 -D_GNU_SOURCE -O2 -Wall -static -o "$work/echo" "$here/echo.c" 2>"$work/log" || { cat "$work/log" >&2; exit 1; }
 "${TOOL_PREFIX:-}strip" "$work/echo"
 cd "$work"
 umoci init --layout l

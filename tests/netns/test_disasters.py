@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from meshlab import IMAGE, MESHCTL, MESHD, SLOW, SUPPORT, wait_for
+from meshlab import CC, IMAGE, MESHCTL, MESHD, SLOW, SUPPORT, wait_for
 from test_managers import catch_up, config, leader, others, reachable
 from test_trust import KEY, LOCKED, restart, state, unlock_key
 
@@ -290,7 +290,7 @@ def test_the_only_managers_disk_is_full(fresh_lab, small_disk):
 def test_a_managers_disk_is_full_or_broken(fresh_lab, small_disk, tmp_path):
     """Of three, the others go on; the one says that it is its disk. Full, it is back with room; broken, it stops and says why."""
     lib, mark = tmp_path / "bad_disk.so", tmp_path / "broken"
-    subprocess.run(["gcc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", str(lib), f"{SUPPORT}/bad_disk.c"], check=True)
+    subprocess.run([*CC, "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", str(lib), f"{SUPPORT}/bad_disk.c"], check=True)
     wrapper = tmp_path / "meshd"
     wrapper.write_text(f'#!/bin/sh\nBAD_DISK={mark} LD_PRELOAD={lib} exec {MESHD} "$@"\n')
     wrapper.chmod(0o755)

@@ -12,7 +12,7 @@ import sys
 
 import pytest
 
-from meshlab import IMAGE, MESHD, SUPPORT, wait_for
+from meshlab import CC, IMAGE, MESHD, SUPPORT, wait_for
 
 
 def wrapper_of(tmp_path, how):
@@ -25,7 +25,7 @@ def wrapper_of(tmp_path, how):
 def no_load(tmp_path):
     """A meshd for which all probes succeed, but no program loads."""
     lib = tmp_path / "no_load.so"
-    subprocess.run(["gcc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", str(lib), f"{SUPPORT}/no_load.c"], check=True)
+    subprocess.run([*CC, "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", str(lib), f"{SUPPORT}/no_load.c"], check=True)
     return wrapper_of(tmp_path, f"LD_PRELOAD={lib} exec")
 
 

@@ -21,7 +21,4 @@ def test_a_program_is_hardened(name: str) -> None:
     # The debugging information has the options with which the files were compiled. Some builds of libgcc have it too.
     options = {o for o in re.findall(rb"GNU C\d\w [^\0]*", path.read_bytes()) if b"-fbuilding-libgcc" not in o}
     assert options and all(b"-fstack-clash-protection" in o and b"-fPIE" in o for o in options), options
-    for o in options:
-        _, language, version = o.split()[:3]
-        assert language in (b"C23", b"C2X"), o
-        assert int(version.split(b".")[0]) < 15 or b"-fzero-init-padding-bits=all" in o, o
+    assert all(o.split()[1] == b"C23" and b"-fzero-init-padding-bits=all" in o for o in options), options

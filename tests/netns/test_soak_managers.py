@@ -16,7 +16,7 @@ import time
 
 import pytest
 
-from meshlab import IMAGE, MESHD, SLOW, SUPPORT, wait_for
+from meshlab import CC, IMAGE, MESHD, SLOW, SUPPORT, wait_for
 from test_managers import assert_kept, leader, reachable
 
 pytestmark = pytest.mark.any_plane
@@ -211,7 +211,7 @@ class Faults:
 @pytest.mark.parametrize("count", [3, 5] if SECONDS else [3])
 def test_soak_managers(fresh_lab, tmp_path, count):
     lib, full = tmp_path / "lazy_disk.so", {k: tmp_path / f"full{k}" for k in range(1, count + 1)}
-    subprocess.run(["gcc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", str(lib), f"{SUPPORT}/lazy_disk.c"], check=True)
+    subprocess.run([*CC, "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", str(lib), f"{SUPPORT}/lazy_disk.c"], check=True)
     wrapper = tmp_path / "meshd"
     wrapper.write_text(f'#!/bin/sh\nn=$(echo "$*" | sed "s/.*--hostname n\\([0-9]*\\).*/\\1/")\nFULL_DISK={tmp_path}/full$n LD_PRELOAD={lib} exec {MESHD} "$@"\n')
     wrapper.chmod(0o755)

@@ -12,7 +12,7 @@ from typing import Any, Iterator
 import pytest
 
 from machines import Network
-from meshlab import MESHCTL, MESHD, PATIENCE, SLOW, SUPPORT, wait_for
+from meshlab import CC, MESHCTL, MESHD, PATIENCE, SLOW, SUPPORT, wait_for
 from test_machine import Machines
 
 LINE = r"the verifier refuses \w+: R5 !read_ok"
@@ -22,7 +22,7 @@ LINE = r"the verifier refuses \w+: R5 !read_ok"
 def spoiler(tmp_path: Path) -> Path:
     """A library that spoils the programs of a daemon that has it preloaded."""
     lib = tmp_path / "bad.so"
-    subprocess.run(["gcc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", str(lib), f"{SUPPORT}/bad_program.c"], check=True)
+    subprocess.run([*CC, "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", str(lib), f"{SUPPORT}/bad_program.c"], check=True)
     return lib
 
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Virtual time for the daemon's own code: what it uses of libuv and of the clocks, for any number of daemons in one process.
- * The linker takes these functions before the libraries' (Makefile, SIM_LDFLAGS). Static, one translation unit each.
+ * The linker takes these functions before the libraries' (tests/tests.mk, SIM_LDFLAGS). Static, one translation unit each.
  */
 #pragma once
 

@@ -676,7 +676,7 @@ void ca_renew(uv_loop_t *loop, struct net_identity *id, const char *addr, ca_joi
 	later(process_of(loop), 5 * MS + latency(), renewed, r, 0);
 }
 
-/* ---- between the daemon and its Raft: --wrap (Makefile) ---- */
+/* ---- between the daemon and its Raft: --wrap (tests/tests.mk) ---- */
 
 int __real_raft_node_open(uv_loop_t *loop, const struct raft_node_config *c, bool bootstrap, struct raft_node **out,
                           struct mesh_err *err);

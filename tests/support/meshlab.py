@@ -28,6 +28,7 @@ BUILD = os.path.abspath(os.environ.get("MESH_BUILD", os.path.join(ROOT, "build")
 MESHCTL = os.path.join(BUILD, "meshctl")
 MESHD = os.path.join(BUILD, "meshd")
 IMAGES = os.path.join(BUILD, "images", "mesh-demo.tar")
+CC = os.environ.get("CC", "gcc").split()
 SUPPORT = os.path.join(ROOT, "tests", "support")
 IMAGE, IMAGE2 = "mesh-demo:1", "mesh-demo:2"
 

@@ -8,7 +8,7 @@ trap 'rm -rf "$work"' EXIT
 
 mkdir "$work/bin"
 # shellcheck disable=SC2086 # CC may have several words
-${CC:-gcc} -std=gnu2x -D_GNU_SOURCE -O2 -Wall -Wextra -pthread -static -s -o "$work/bin/walk" "$(dirname "$0")/program.c" 2>"$work/log" ||
+${CC:-gcc} -std=gnu23 -D_GNU_SOURCE -O2 -Wall -Wextra -pthread -static -s -o "$work/bin/walk" "$(dirname "$0")/program.c" 2>"$work/log" ||
 	{ cat "$work/log" >&2; exit 1; }
 tar -C "$work" -cf "$work/layer.tar" --mtime=@1700000000 --owner=0 --group=0 bin/walk
 

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Installing on this machine, the Debian package, and the archive for other distributions.
 PACKAGE   := control/meshd/package
-include $(PACKAGE)/cross.mk
 UNITS     ?= $(PREFIX)/lib/systemd/system
 # oh-my-zsh exports this name, so only an argument of make changes it.
 ZSH       := $(PREFIX)/share/zsh/site-functions
@@ -9,6 +8,7 @@ FIREWALLD ?= /etc/firewalld/services
 # Who made the package: name and address as in DEBFULLNAME and DEBEMAIL.
 MAINTAINER = $(or $(DEBFULLNAME),mesh) <$(or $(DEBEMAIL),meshd@localhost)>
 
+.PHONY: man install install-files uninstall deb tarball
 man: all ## manual pages and reference.md, from the tables that --help prints, into build/man/
 	$(Q)mkdir -p $(B)/man && $(EMULATOR) $(B)/meshctl __man $(B)/man && $(EMULATOR) $(B)/meshd --manual-page >$(B)/man/meshd.8
 	$(Q)$(PACKAGE)/reference.sh $(B) >$(B)/man/reference.md
@@ -72,7 +72,7 @@ check-arm64: ## the unit ring built for arm64, under qemu-user
 check-emulated:
 	$(Q)$(if $(CROSS),$(build_deps),tests/deps.sh)
 	$(THEN) run-check-emulated
-run-check-emulated: all images $(filter $(B)/tests/unit/%,$(TESTS))
+run-check-emulated: all images unit-programs
 	$(Q)$(if $(EMULATOR),tests/distros/emulate.sh $(EMULATOR) $(B))
 	$(Q)$(if $(EMULATOR),MESH_EMULATED=1) /usr/bin/python3 tests/run.py --build $(B)$(if $(EMULATOR),/emulated) $(CHECK) unit
 

@@ -6,14 +6,15 @@
 #include "control/features/door/haproxy/layout.h"
 #include "control/features/door/haproxy/options.h"
 
-#define EMBED(name, file)                                                                                              \
-	extern const char name[];                                                                                      \
-	__asm__(".pushsection .rodata\n.globl " #name "\n" #name ":\n"                                                 \
-	        ".incbin \"control/features/door/haproxy/" file "\"\n.byte 0\n.popsection\n")
-
-EMBED(door_requests_lua, "requests.lua");
-EMBED(door_answers_lua, "answers.lua");
-EMBED(door_options_lua, "options.lua");
+static const char door_requests_lua[] = {
+#embed "requests.lua" suffix(, 0)
+};
+static const char door_answers_lua[] = {
+#embed "answers.lua" suffix(, 0)
+};
+static const char door_options_lua[] = {
+#embed "options.lua" suffix(, 0)
+};
 
 void door_script(struct buf *out)
 {

@@ -270,7 +270,6 @@ void settled_each(int work, void (*fn)(const struct settled_file *f, char *path)
 		tree_fail("read the list of settled files");
 
 	struct settled_file f;
-	/* cppcheck-suppress nullPointerRedundantCheck ; tree_fail does not return. */
 	while (fread(&f, sizeof(f), 1, list) == 1) {
 		if (f.path_bytes < 2 || f.path_bytes > PATH_MAX)
 			tree_stop(VOLUME_EXIT_FAILED, "the list of settled files is damaged");

@@ -135,7 +135,6 @@ static void await_grant(const char *task)
 {
 	int fds[CHANNEL_FDS_MAX];
 	tell_grant(task, "api.test", 1);
-	/* cppcheck-suppress uninitvar ; next_order receives it */
 	while (next_order(fds).kind != DNS_ORDER_GRANTED)
 		;
 }

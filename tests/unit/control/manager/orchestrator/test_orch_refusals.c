@@ -92,7 +92,7 @@ static void exhausted_network_says_so(void **state)
 	world_close(&w);
 }
 
-/* The Makefile has the linker send the orchestrator's requests for addresses through here. */
+/* tests/tests.mk has the linker send the orchestrator's requests for addresses through here. */
 static size_t tries;
 int __real_alloc_service(struct alloc *a, struct md_service *s, struct mesh_err *err);
 int __wrap_alloc_service(struct alloc *a, struct md_service *s, struct mesh_err *err);

@@ -1,0 +1,25 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+lint: deps ## formatting, shellcheck, pyflakes, mypy, include arrows: on all code, tests too; clang-tidy and nested ?: on new code
+	$(THEN) run-lint
+.PHONY: lint run-lint lint-scripts lint-c
+linted = $(or $(wildcard $(shell git ls-files --cached --others --exclude-standard $(1))),$(error make lint needs a clone of the repository: git lists no files here))
+run-lint: lint-scripts lint-c
+lint-scripts:
+	$(Q)/usr/bin/python3 tests/includes.py && /usr/bin/python3 tests/tags.py && /usr/bin/python3 tests/layouts.py
+	$(Q)shellcheck $(call linted,'*.sh' .ci/run)
+	$(Q)pyflakes3 $(call linted,'*.py')
+	$(Q)luacheck -q --std lua53 --globals act core filter Map Regex ROUTES_FILE RETRIES AUTH_PORT AUTH_HEADER REGEX_HEAD REGEX_STEPS --max-line-length 170 -- $(call linted,'*.lua')
+	$(Q)/usr/bin/python3 tests/links.py
+	$(Q)/usr/bin/python3 tests/typecheck.py
+# Lines that are newer than this commit may not nest a ?:.
+NESTED_SINCE := d29cbe61
+# clang-tidy checks the lines that are newer than 0.5.0. `make check-lint` has passed on the second commit, which saves `make lint` minutes.
+TIDY_SINCE  := cdb616ca
+TIDY_PASSED ?= cdb616ca
+.PHONY: check-lint
+check-lint: ## lint, with clang-tidy on all new code
+	$(THEN) lint TIDY_PASSED=
+lint-c: $(SKELS) $(addprefix $(B)/gen/,peer.skel.h wrap.skel.h wolfssl_soname.h microhttpd_soname.h)
+	$(Q)clang-format-22 --dry-run -Werror $(call linted,'*.c' '*.h')
+	$(Q)/usr/bin/python3 tests/nested_conditionals.py --since $(NESTED_SINCE)
+	$(Q)/usr/bin/python3 tests/tidy.py --since $(TIDY_SINCE) $(TIDY_PASSED:%=--passed %) -- $(LANGUAGE) $(INCLUDES) $(VERSION_FLAGS) -w

@@ -1,0 +1,76 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Runs clang-tidy, with the checks of .clang-tidy, on the lines of C that are newer than a commit.
+
+  tests/tidy.py --since COMMIT [--passed COMMIT] -- FLAGS...
+
+It takes seconds for each source. So with --passed it reads only the files that differ from that commit, or that --since lacks.
+"""
+import argparse
+import json
+import os
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+from nested_conditionals import git, new_lines, oldest_known  # noqa: E402
+
+BPF = ("bpf/", "bench/bpf/")  # the verifier checks these
+
+
+def source_with(path: str) -> str | None:
+    """Returns the file itself, or a source that includes this header, if there is one."""
+    seen = {path}
+    while path.endswith(".h"):
+        found = subprocess.run(["git", "grep", "--untracked", "-lF", f'#include "{path}"', "--", "*.c", "*.h"], stdout=subprocess.PIPE, text=True)
+        users = [user for user in found.stdout.splitlines() if user not in seen and not user.startswith(BPF)]
+        if not users:
+            return None
+        own = path.removesuffix(".h") + ".c"
+        path = min(users, key=lambda user: (user != own, user.endswith(".h")))
+        seen.add(path)
+    return path
+
+
+def ranges(lines: set[int]) -> list[list[int]]:
+    firsts = sorted(line for line in lines if line - 1 not in lines)
+    lasts = sorted(line for line in lines if line + 1 not in lines)
+    return [list(pair) for pair in zip(firsts, lasts)]
+
+
+def check(source: str, lines: dict[str, set[int]], flags: list[str]) -> bool:
+    only = json.dumps([{"name": path, "lines": ranges(new)} for path, new in lines.items()])
+    p = subprocess.run(["clang-tidy-22", "--quiet", f"--line-filter={only}", source, "--", *flags], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    if p.returncode:
+        print(p.stdout, end="", flush=True)
+    return p.returncode == 0
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--since", metavar="COMMIT", required=True)
+    parser.add_argument("--passed", metavar="COMMIT")
+    parser.add_argument("flags", nargs="*")
+    args = parser.parse_args()
+
+    since = oldest_known(args.since)
+    new = {path: lines for path, lines in new_lines(since).items() if lines and not path.startswith(BPF) and Path(path).exists()}
+    if args.passed:
+        wanted = {*new_lines(oldest_known(args.passed)), *git("diff", "--name-only", "-M", "--diff-filter=A", since).splitlines()}
+        new = {path: lines for path, lines in new.items() if path in wanted}
+
+    by_source: dict[str, dict[str, set[int]]] = {}
+    for path, lines in new.items():
+        if source := source_with(path):
+            by_source.setdefault(source, {})[path] = lines
+
+    with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        passed = list(pool.map(lambda source: check(source, by_source[source], args.flags), sorted(by_source)))
+    print(f"clang-tidy: {passed.count(False)} of {len(passed)} sources have faults")
+    return 0 if all(passed) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
