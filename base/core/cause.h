@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum cause {
+enum cause : uint32_t {
 	CAUSE_NONE, /* nothing has failed, or an older release wrote the text (base/core/legacy_cause.c) */
 	CAUSE_OTHER,
 	/* A task has ended. */

@@ -25,7 +25,7 @@ void *sch_new(const struct schema *s)
 
 static void clear_field(const struct sch_field *f, void *p)
 {
-	switch ((enum sch_type)f->type) {
+	switch (f->type) {
 	case SCH_STR:
 		free(*(char **)p);
 		break;
@@ -76,7 +76,7 @@ void sch_free(const struct schema *s, void *obj)
 
 static void copy_field(const struct sch_field *f, void *d, const void *s)
 {
-	switch ((enum sch_type)f->type) {
+	switch (f->type) {
 	case SCH_STR:
 		*(char **)d = xstrdup(*(char *const *)s);
 		break;
@@ -152,7 +152,7 @@ void *sch_dup(const struct schema *s, const void *src)
 
 static bool equal_field(const struct sch_field *f, const void *a, const void *b)
 {
-	switch ((enum sch_type)f->type) {
+	switch (f->type) {
 	case SCH_BOOL:
 		return *(const bool *)a == *(const bool *)b;
 	case SCH_BIT:
@@ -241,7 +241,7 @@ bool sch_equal(const struct schema *s, const void *a, const void *b)
 bool sch_field_empty(const struct sch_field *f, const void *obj)
 {
 	const void *p = at(obj, f);
-	switch ((enum sch_type)f->type) {
+	switch (f->type) {
 	case SCH_BOOL:
 		return !*(const bool *)p;
 	case SCH_BIT:
@@ -376,7 +376,7 @@ static void put_pair(struct buf *out, const struct sch_field *f, const struct st
 
 static void encode_field(const struct sch_field *f, const void *p, struct buf *out)
 {
-	switch ((enum sch_type)f->type) {
+	switch (f->type) {
 	case SCH_BOOL:
 		put_varint(out, f, *(const bool *)p);
 		break;
@@ -471,7 +471,7 @@ static char *take_text(const uint8_t *p, size_t n)
 static int decode_bytes(const struct sch_field *f, void *p, const uint8_t *b, size_t n, int depth)
 {
 	struct rd inner = rd_of(b, n);
-	switch ((enum sch_type)f->type) {
+	switch (f->type) {
 	case SCH_STR: {
 		char *text = take_text(b, n);
 		if (!text)
@@ -531,7 +531,7 @@ static int decode_bytes(const struct sch_field *f, void *p, const uint8_t *b, si
 
 static int decode_varint(const struct sch_field *f, void *p, uint64_t v)
 {
-	switch ((enum sch_type)f->type) {
+	switch (f->type) {
 	case SCH_BOOL:
 		*(bool *)p = v != 0;
 		return v > 1 ? MESH_E_CORRUPT : 0;

@@ -54,7 +54,7 @@ struct bytes {
 		size_t n;                                                                                              \
 	}
 
-enum sch_type {
+enum sch_type : uint8_t {
 	SCH_BOOL,     /* bool */
 	SCH_U8,       /* uint8_t */
 	SCH_U16,      /* uint16_t */
@@ -97,7 +97,7 @@ struct sch_enum {
 struct schema;
 struct sch_field {
 	uint16_t tag; /* unique in its schema, never reused */
-	uint8_t type;
+	enum sch_type type;
 	uint16_t flags;
 	const char *name; /* JSON key */
 	size_t off;

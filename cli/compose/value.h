@@ -31,7 +31,7 @@ void *arena_alloc(struct arena *a, size_t n);
 char *arena_str(struct arena *a, const char *s, size_t n);
 char *arena_printf(struct arena *a, const char *fmt, ...) MESH_PRINTF(2, 3);
 
-enum cv_kind { CV_NULL, CV_BOOL, CV_INT, CV_FLOAT, CV_STR, CV_LIST, CV_MAP };
+enum cv_kind : uint8_t { CV_NULL, CV_BOOL, CV_INT, CV_FLOAT, CV_STR, CV_LIST, CV_MAP };
 enum cv_flag {
 	CV_RESET = 1,        /* !reset: removes what earlier files have here */
 	CV_OVERRIDE = 2,     /* !override: replace instead of merging */
@@ -49,7 +49,8 @@ struct cv_item {
 	struct cv *v;
 };
 struct cv {
-	uint8_t kind, flags;
+	enum cv_kind kind;
+	uint8_t flags;
 	int line;
 	const char *file;
 	const char *s; /* scalars: the text */

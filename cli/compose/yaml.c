@@ -238,7 +238,7 @@ static int scalar_tag(const struct reader *r, struct cv *v, const yaml_event_t *
 	const char *tag = (const char *)e->data.scalar.tag;
 	static const struct {
 		const char *tag;
-		int kind;
+		enum cv_kind kind;
 	} tags[] = { { YAML_NULL_TAG, CV_NULL },   { YAML_BOOL_TAG, CV_BOOL }, { YAML_INT_TAG, CV_INT },
 		     { YAML_FLOAT_TAG, CV_FLOAT }, { YAML_STR_TAG, CV_STR },   { "!", CV_STR } };
 

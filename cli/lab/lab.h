@@ -22,7 +22,7 @@
 #define LAB_NAME_MAX 32
 #define LAB_PLANE_MAX 255
 
-enum lab_topology {
+enum lab_topology : int {
 	LAB_FLAT,   /* all nodes are on the switch */
 	LAB_ROUTED, /* each node is behind a router */
 	LAB_CLOUD,  /* each node's router translates its public address, 1:1 */
@@ -46,7 +46,7 @@ struct lab {
 	char name[LAB_NAME_MAX + 1];
 	int index;           /* third octet of 172.31.<index>.0/24 */
 	int nodes, managers; /* of "lab up"; 0 if the machine driver has made the lab */
-	int topology;        /* enum lab_topology */
+	enum lab_topology topology;
 	bool ready;          /* "lab up" has completed */
 	bool init;
 	bool xdp;                                       /* runs meshd --xdp on, with links that allow it */

@@ -20,7 +20,7 @@
 #define DOCTOR_CALLED_MAX                                                                                              \
 	4 /* tasks that one task connects to, on one network; tasks whose program is tried, of one port */
 
-enum doctor_kind {
+enum doctor_kind : int {
 	DOCTOR_PROGRAM,  /* inside a task, to its own address at the target of a published port */
 	DOCTOR_OWN,      /* from a node to a published port at its own address */
 	DOCTOR_OTHER,    /* from another node to that port, as a client */
@@ -42,7 +42,7 @@ struct doctor_check {
 };
 struct doctor_attempt {
 	size_t check; /* index in the plan's checks */
-	int kind;     /* enum doctor_kind */
+	enum doctor_kind kind;
 	struct doctor_order order;
 	node_id from, to;
 	size_t port; /* index in the plan's ports; of the first three kinds, and of listeners in its tasks */
@@ -50,7 +50,7 @@ struct doctor_attempt {
 	struct ip_addr source;      /* DOCTOR_OTHER: the client's address as the called node sees it; none: not known */
 	char *what;                 /* "port 8080 of service web at 192.0.2.11" */
 	bool closed;                /* within a task: its node has found that the program has closed this port */
-	int end;                    /* enum doctor_end, and the rest of struct doctor_result: */
+	enum doctor_end end; /* This field and the next ones are those of struct doctor_result. */
 	char *error, *local;
 };
 struct doctor_port {

@@ -18,7 +18,7 @@
 #define DOCTOR_ORDERS_MAX 1024  /* of one node */
 #define DOCTOR_PROXY "@proxy"   /* in the place of a container: the proxy of the front door */
 
-enum doctor_verb {
+enum doctor_verb : int {
 	DOCTOR_OPEN,   /* connects once */
 	DOCTOR_INSIST, /* connects again after a refusal */
 	DOCTOR_FETCH,  /* the same, and reads DOCTOR_TASK_BYTES */
@@ -28,7 +28,7 @@ enum doctor_verb {
 	DOCTOR_VERB_MAX
 };
 struct doctor_order {
-	int verb; /* enum doctor_verb */
+	enum doctor_verb verb;
 	uint32_t number;
 	struct ip_addr address;
 	uint16_t port;
@@ -39,7 +39,7 @@ void doctor_order_format(const struct doctor_order *o, struct buf *out);
 /* out borrows from text. MESH_E_INVALID. */
 int doctor_order_parse(const char *text, struct doctor_order *out) MESH_MUST_CHECK;
 
-enum doctor_end {
+enum doctor_end : int {
 	DOCTOR_UNTRIED, /* also when the task has ended */
 	DOCTOR_OPENED,
 	DOCTOR_REFUSED,
@@ -51,7 +51,7 @@ enum doctor_end {
 extern const struct sch_enum doctor_end_names;
 struct doctor_result {
 	uint32_t number;
-	int end;     /* enum doctor_end */
+	enum doctor_end end;
 	char *error; /* of DOCTOR_FAILED */
 	char *local; /* the socket's own address, "10.0.0.1:40000" */
 };

@@ -8,8 +8,8 @@
 
 #include "base/core/schema.h"
 
-enum severity { FINDING_OK, FINDING_INFO, FINDING_WARNING, FINDING_ERROR, FINDING_SEVERITY_MAX };
-enum why_kind { WHY_CLUSTER, WHY_SERVICE, WHY_TASK, WHY_STACK, WHY_NODE, WHY_KIND_MAX };
+enum severity : int { FINDING_OK, FINDING_INFO, FINDING_WARNING, FINDING_ERROR, FINDING_SEVERITY_MAX };
+enum why_kind : int { WHY_CLUSTER, WHY_SERVICE, WHY_TASK, WHY_STACK, WHY_NODE, WHY_KIND_MAX };
 extern const struct sch_enum why_kind_names;
 
 /* What why and doctor can find (docs/reference/diagnosis.md). Users see FOUND_PORT_TAKEN as the word "port-taken". */
@@ -36,9 +36,9 @@ enum finding_code { FOUND_NONE, FINDING_CODES(X) FINDING_CODE_MAX };
 #undef X
 
 struct finding {
-	int severity; /* enum severity */
+	enum severity severity;
 	char *cause;  /* the word of its code, or a word that only a newer node knows */
-	int kind;     /* enum why_kind, of the object that it is about */
+	enum why_kind kind; /* of the object that it is about */
 	char *name;   /* of that object */
 	char *peer;   /* the second node, if it is about two; the port of a split that is called */
 	char *text;

@@ -276,7 +276,7 @@ static const char *enum_text(const struct sch_enum *e, int v)
 
 static void write_value(struct jw *w, const struct sch_field *f, const void *p)
 {
-	switch ((enum sch_type)f->type) {
+	switch (f->type) {
 	case SCH_BOOL:
 		jw_bool(w, *(const bool *)p);
 		break;
@@ -486,7 +486,7 @@ static int read_number(const struct reader *r, const struct path *at, const stru
 	int rc = read_whole(r, at, j, range[f->type].lo, range[f->type].hi, &v);
 	if (rc)
 		return rc;
-	switch ((enum sch_type)f->type) {
+	switch (f->type) {
 	case SCH_U8:
 		*(uint8_t *)p = (uint8_t)v;
 		break;
@@ -541,7 +541,7 @@ static int read_text(const struct reader *r, const struct path *at, const struct
 	const char *text = json_string_value(j);
 	if (!text)
 		return wrong_kind(r, at, "a string", j);
-	switch ((enum sch_type)f->type) {
+	switch (f->type) {
 	case SCH_TIME:
 		if (clock_parse(text, p))
 			return fail(r, at, "\"%.64s\" is not a time in RFC 3339", text);
@@ -629,7 +629,7 @@ static int read_value(const struct reader *r, const struct path *at, const struc
 {
 	if (json_is_null(j))
 		return 0;
-	switch ((enum sch_type)f->type) {
+	switch (f->type) {
 	case SCH_BOOL:
 		return read_bool(r, at, j, p);
 	case SCH_BIT: {

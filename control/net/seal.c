@@ -21,11 +21,11 @@ static_assert(SEAL_BYTES == SEAL_NONCE_BYTES + TAG_BYTES, "a box is nonce, bytes
 
 static const char magic[] = { 'M', 'S', 'H', 'D', 'K', 'E', 'Y', '\n' };
 
-enum wrap { WRAP_NONE, WRAP_UNLOCK, WRAP_MAX };
+enum wrap : uint32_t { WRAP_NONE, WRAP_UNLOCK, WRAP_MAX };
 
 struct seal_key {
 	struct bytes id, key;
-	uint32_t wrap; /* enum wrap, how key is stored in the file; in memory it is always in clear */
+	enum wrap wrap; /* how key is stored in the file; in memory it is always in clear */
 	bool settled;
 	struct bytes kept;   /* encrypted in the file */
 	struct bytes unlock; /* encrypts key in the file; empty: nothing does */

@@ -32,7 +32,7 @@
 #define WHY_HISTORY_MAX 1500
 
 struct why_socket {
-	int protocol; /* enum md_protocol */
+	enum md_protocol protocol;
 	char *addr;
 	uint16_t port;
 	bool v6only;
@@ -44,7 +44,7 @@ struct why_queue {
 };
 
 /* What the words of an error say about its cause. */
-enum why_verdict {
+enum why_verdict : uint32_t {
 	VERDICT_UNKNOWN, /* The error still has its text. */
 	VERDICT_UNCLEAR, /* It may be the mistake of a client. */
 	VERDICT_REFUSAL, /* A connection was refused. */
@@ -57,7 +57,7 @@ struct why_error {
 	char *text;
 	char *place;      /* This is the program's own frame in the stack trace, or NULL. */
 	bool traced;      /* The error came with a stack trace. */
-	uint32_t verdict; /* enum why_verdict */
+	enum why_verdict verdict;
 	uint32_t count;
 	uint32_t lines;            /* So many lines, without frames, have followed its first occurrence. */
 	int64_t first_ns, last_ns; /* The ages count from the task's end, or from now. */

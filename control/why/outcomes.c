@@ -25,7 +25,7 @@ struct failure {
 	const struct md_task *task;
 	const struct task_outcomes *of;
 	const struct outcome_call *call;
-	int severity;
+	enum severity severity;
 };
 
 static int64_t age_of(const struct failure *x)

@@ -21,7 +21,7 @@ struct why_success {
 };
 
 struct why_answer {
-	int kind; /* enum why_kind */
+	enum why_kind kind;
 	char *name, *id;
 	bool well; /* No finding is a warning or an error. */
 	char *summary;

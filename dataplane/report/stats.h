@@ -25,7 +25,7 @@ struct dp_backend_stats {
 	char *addr;
 	node_id node;
 	bool local;      /* the task runs here */
-	int state;       /* enum dp_backend_state */
+	enum dp_backend_state state;
 	uint32_t weight; /* as in dp_endpoint */
 	struct dp_port_states ejected;
 	struct dp_counters counters;

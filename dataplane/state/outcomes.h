@@ -18,7 +18,7 @@
 #define OUTCOME_PORTS_MAX 16     /* rows of a task for its own ports */
 #define OUTCOME_CALLS_MAX (2 * (OUTCOME_SERVICES_MAX + OUTCOME_ADDRESSES_MAX + 1))
 
-enum outcome {
+enum outcome : int {
 	OUTCOME_ANSWERED,
 	OUTCOME_REFUSED,
 	OUTCOME_TIMED_OUT,
@@ -26,7 +26,7 @@ enum outcome {
 	OUTCOME_DROPPED, /* it got no answer, and the data plane has a reason to drop it */
 	OUTCOME_MAX
 };
-enum outcome_peer {
+enum outcome_peer : int {
 	OUTCOME_SERVICE,
 	OUTCOME_ADDRESS,
 	OUTCOME_LOCALHOST,
@@ -35,7 +35,7 @@ enum outcome_peer {
 	OUTCOME_OTHERS,  /* all peers for which there is no room */
 	OUTCOME_PEER_MAX
 };
-enum outcome_resource { OUTCOME_MEMORY, OUTCOME_CPU, OUTCOME_PIDS, OUTCOME_FILES, OUTCOME_RESOURCE_MAX };
+enum outcome_resource : int { OUTCOME_MEMORY, OUTCOME_CPU, OUTCOME_PIDS, OUTCOME_FILES, OUTCOME_RESOURCE_MAX };
 
 /* Failures in a row. */
 struct outcome_series {
@@ -44,13 +44,13 @@ struct outcome_series {
 };
 struct outcome_call {
 	bool inbound;  /* such a row has only answered connections: failures are in the row of the caller */
-	int kind;      /* enum outcome_peer */
+	enum outcome_peer kind;
 	char *peer;    /* the service's name, the address, or else the name of the kind */
 	uint16_t port; /* of the called end */
 	uint64_t n[OUTCOME_MAX];
 	uint64_t first_answered_ms, answered_ms;
 	struct outcome_series failures; /* since the last answer */
-	int failure;                    /* enum outcome, of the last one */
+	enum outcome failure; /* of the last one */
 	char *reason;                   /* of the last one if it was dropped, as in "meshctl drops" */
 	bool requests;                  /* The row counts no connections, but requests that the proxy has refused. */
 	char *host;                     /* the name for which the task was given an outside address; NULL: none */
@@ -68,7 +68,7 @@ struct outcome_name {
 	uint64_t count, last_ms;
 };
 struct outcome_limit {
-	int resource;   /* enum outcome_resource */
+	enum outcome_resource resource;
 	uint64_t count; /* killed processes, throttled periods, refused forks, or samples without a free descriptor */
 	uint64_t value; /* CPU: the percentage of periods that were throttled; files: the limit */
 	struct outcome_series reached;

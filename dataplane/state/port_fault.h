@@ -5,7 +5,7 @@
 #include "base/core/schema.h"
 
 /* Why a TCP port of a task takes no connections, or takes them late. The numbers are stored. */
-enum dp_port_fault {
+enum dp_port_fault : uint32_t {
 	DP_PORT_ANSWERS,
 	DP_PORT_NEVER_OPENED, /* it refuses clients, and only other tasks have listened there */
 	DP_PORT_CLOSED,       /* it refuses clients, and has listened there */
@@ -30,7 +30,7 @@ static inline bool dp_port_fails(uint32_t fault)
 #define DP_PORT_STATES_MAX 8 /* of a task */
 struct dp_port_state {
 	uint32_t port;
-	uint32_t fault; /* enum dp_port_fault */
+	enum dp_port_fault fault;
 };
 struct dp_port_states {
 	struct dp_port_state *v;

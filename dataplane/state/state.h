@@ -15,7 +15,7 @@
 #include "base/core/schema.h"
 #include "dataplane/state/port_fault.h"
 
-enum dp_backend_state {
+enum dp_backend_state : int {
 	DP_STARTING, /* has its address and name, gets no clients yet */
 	DP_SERVING,
 	DP_DRAINING, /* keeps old flows only; not in DNS */
@@ -92,7 +92,7 @@ struct dp_endpoint {
 	node_id node;          /* empty: this node */
 	char *addr;            /* "10.0.1.5", no prefix */
 	char *addr6;           /* on a macvlan or ipvlan network; may be NULL */
-	int state;             /* enum dp_backend_state */
+	enum dp_backend_state state;
 	uint32_t weight;       /* percent, if its service is balanced by load; else 0, which counts as 1 */
 	struct str_list names; /* names of this task alone: "web.1.<id>", container id, its own aliases */
 	bool runs;             /* its process has been started, healthy or not */
@@ -125,7 +125,7 @@ struct dp_port {
 bool dp_addresses_meet(const struct str_list *a, const struct str_list *b);
 
 /* May a published port's traffic leave the node it came in at? */
-enum dp_local { DP_LOCAL_OFF, DP_LOCAL_PREFER, DP_LOCAL_REQUIRE, DP_LOCAL_MAX };
+enum dp_local : int { DP_LOCAL_OFF, DP_LOCAL_PREFER, DP_LOCAL_REQUIRE, DP_LOCAL_MAX };
 extern const struct sch_enum dp_local_names; /* "off", "prefer", "require" */
 
 /* Bits. */
@@ -148,7 +148,7 @@ struct dp_split_range {
 };
 
 /* How a service without tasks is woken: by whom packets from outside must come. */
-enum dp_wake {
+enum dp_wake : int {
 	DP_WAKE_OFF,       /* it does not sleep: packets that find no task are refused */
 	DP_WAKE_HANDSHAKE, /* a client that has proved that it is there */
 	DP_WAKE_SYN,       /* anybody */
@@ -177,7 +177,7 @@ enum dp_policy {
 };
 
 /* For these askers the names of a service resolve to its only member, and not to its virtual IP. */
-enum dp_direct { DP_DIRECT_NOBODY, DP_DIRECT_PEERS, DP_DIRECT_ALL };
+enum dp_direct : uint32_t { DP_DIRECT_NOBODY, DP_DIRECT_PEERS, DP_DIRECT_ALL };
 
 /* A service on one network. Key: service + network. */
 struct dp_service {
@@ -189,10 +189,10 @@ struct dp_service {
 	SCH_LIST(struct dp_port) ports; /* routing mesh; only on the ingress network */
 	bool direct_return;
 	uint32_t affinity_s;                /* client affinity timeout, 0 = none */
-	int local;                          /* enum dp_local */
+	enum dp_local local;
 	struct str_list sources, addresses; /* CIDR texts: clients, and addresses they may connect to; none = all */
 	SCH_LIST(struct dp_share) split;    /* the services whose tasks serve it; none = its own alone */
-	int wake;                           /* enum dp_wake */
+	enum dp_wake wake;
 	bool stopped;                       /* it was scaled to 0: nobody follows its tasks */
 	bool encrypted;                     /* its published ports are encrypted between nodes */
 	uint32_t measured;                  /* enum dp_measure: what the manager wants to know of its tasks */
@@ -203,7 +203,7 @@ struct dp_service {
 		near;    /* what a task should share with its caller, best first: DP_NEAR_NODE, or a node's label */
 	char *stack;     /* its tasks prefer the names of this stack; may be NULL */
 	bool stateful;   /* Its tasks are members. The tasks of all such services are each other's peers. */
-	uint32_t direct; /* enum dp_direct */
+	enum dp_direct direct;
 	SCH_LIST(struct dp_name_rule) names; /* beside the rules with "to" */
 	struct str_list inside;              /* with names: the cluster's networks and addresses, which no name opens */
 };
@@ -263,7 +263,7 @@ struct dp_address {
 struct dp_egress {
 	struct ip_addr by[2]; /* IPv4, IPv6; each may be none */
 };
-enum dp_address_state {
+enum dp_address_state : int {
 	DP_ADDRESS_OFF_LINK, /* this node cannot hold it */
 	DP_ADDRESS_CHECKING,
 	DP_ADDRESS_STANDBY, /* it could hold it; after a check: no other machine has answered */
@@ -273,7 +273,7 @@ enum dp_address_state {
 	DP_ADDRESS_STATE_MAX
 };
 /* What keeps a node from serving clients; a later one is worse. Heartbeats have two bits for it. */
-enum dp_fault {
+enum dp_fault : uint32_t {
 	DP_FAULT_NONE,
 	DP_FAULT_PROXY_PROBLEM, /* its proxy answers, but lacks changes or a certificate */
 	DP_FAULT_PROXY_SILENT,
@@ -283,14 +283,14 @@ enum dp_fault {
 /* What a node says about an address of the cluster. */
 struct dp_address_status {
 	char id[MESH_ID_LEN + 1];
-	int state;       /* enum dp_address_state */
+	enum dp_address_state state;
 	uint64_t turn;   /* the latest one that the node has acted on */
 	char *addr;      /* as in dp_address */
 	bool routed;     /* as in dp_address */
 	uint64_t claims; /* grows when the node takes it, or keeps it against another holder */
 	char *link;      /* "eth0"; may be NULL */
 	char *detail;    /* of a conflict: the other machine's MAC address; may be NULL */
-	uint32_t fault;  /* enum dp_fault */
+	enum dp_fault fault;
 };
 extern const struct sch_enum dp_address_state_names;
 extern const struct schema dp_address_schema, dp_address_status_schema;
@@ -304,7 +304,7 @@ struct dp_listeners {
 	} v[DP_LISTENERS_MAX];
 };
 
-enum dp_kind {
+enum dp_kind : int {
 	DP_NODE,
 	DP_NETWORK,
 	DP_SERVICE,
@@ -319,7 +319,7 @@ enum dp_kind {
 
 /* One change. For a removal only the key fields of the object are set. */
 struct dp_change {
-	int kind; /* enum dp_kind */
+	enum dp_kind kind;
 	bool del;
 	struct dp_node *node; /* the one that kind names, others NULL */
 	struct dp_network *network;

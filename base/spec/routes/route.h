@@ -33,14 +33,14 @@
 #define DOOR_INTERNAL_PORTS_MAX 8
 
 /* What the proxy speaks to a task. */
-enum door_protocol { DOOR_HTTP, DOOR_H2C, DOOR_PROTOCOL_MAX };
+enum door_protocol : int { DOOR_HTTP, DOOR_H2C, DOOR_PROTOCOL_MAX };
 extern const struct sch_enum door_protocol_names; /* "http", "h2c" */
 
 /* The version of the PROXY header with which a connection to a task begins. */
-enum door_proxy_protocol { DOOR_PROXY_OFF, DOOR_PROXY_V1, DOOR_PROXY_V2, DOOR_PROXY_PROTOCOL_MAX };
+enum door_proxy_protocol : int { DOOR_PROXY_OFF, DOOR_PROXY_V1, DOOR_PROXY_V2, DOOR_PROXY_PROTOCOL_MAX };
 extern const struct sch_enum door_proxy_protocol_names; /* "off", "v1", "v2" */
 
-enum door_tls {
+enum door_tls : int {
 	DOOR_TLS_ON,          /* the proxy ends TLS on port 443; port 80 redirects there */
 	DOOR_TLS_OPTIONAL,    /* both ports serve */
 	DOOR_TLS_OFF,         /* only port 80 serves, and the name gets no certificate */
@@ -50,7 +50,7 @@ enum door_tls {
 extern const struct sch_enum door_tls_names; /* "on", "optional", "off", "passthrough" */
 
 /* Who signs a certificate that the user does not give. */
-enum md_issuer { MD_ISSUER_AUTO, MD_ISSUER_ACME, MD_ISSUER_CLUSTER, MD_ISSUER_MAX };
+enum md_issuer : int { MD_ISSUER_AUTO, MD_ISSUER_ACME, MD_ISSUER_CLUSTER, MD_ISSUER_MAX };
 extern const struct sch_enum md_issuer_names; /* "auto", "acme", "cluster" */
 
 /* One route. */
@@ -58,11 +58,11 @@ struct md_http {
 	struct str_list hosts;   /* each passes door_host_is_valid; none: the service has no name */
 	struct str_list paths;   /* each passes door_path_is_valid; "/" alone if it has names and no label */
 	uint32_t port;           /* of the task; 0: the one that it listens on */
-	int protocol;            /* enum door_protocol */
-	int proxy_protocol;      /* enum door_proxy_protocol */
-	int tls;                 /* enum door_tls */
+	enum door_protocol protocol;
+	enum door_proxy_protocol proxy_protocol;
+	enum door_tls tls;
 	struct str_list secrets; /* names of one or two secrets that together hold the user's chain and key as PEM */
-	int issuer;              /* enum md_issuer */
+	enum md_issuer issuer;
 	char *name;              /* of a further route; NULL: the main one */
 	struct str_map options;  /* base/spec/routes/options.h; sorted, with the inherited ones */
 	SCH_LIST(struct md_http) further; /* only the main route has them; their port 0 is that of the main one */

@@ -114,8 +114,9 @@ struct tk_actions {
 
 struct tk {
 	enum tk_phase phase;
-	int state, traffic; /* as last reported */
-	int desired;
+	enum md_task_state state; /* as last reported */
+	enum md_traffic traffic; /* as last reported */
+	enum md_task_state desired;
 	bool drained;
 	/* parameters, set before TK_READY */
 	bool has_health, has_ports;

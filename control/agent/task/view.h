@@ -27,7 +27,7 @@ struct agent_container {
 	const struct md_task *task; /* borrowed */
 	const char *name;           /* "web.1.<task id>" */
 	const char *image_id;       /* "sha256:..." */
-	int state;                  /* enum md_task_state as last reported */
+	enum md_task_state state; /* as last reported */
 	int pid;                    /* 0 when not running */
 	int64_t created_at, started_at, finished_at;
 	int exit_code;
@@ -46,7 +46,7 @@ struct agent_container {
 /* A container's mounts: those of its spec, then the image's volumes. All strings are borrowed. */
 struct agent_mount {
 	const struct md_mount *spec; /* NULL: a volume of the image */
-	int type;                    /* enum md_mount_type */
+	enum md_mount_type type;
 	const char *name;            /* of the volume; "" for other types */
 	const char *driver;          /* of the volume; NULL for other types */
 	const char *source, *target; /* source: path on this node */

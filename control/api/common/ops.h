@@ -25,7 +25,7 @@ struct api_init_request {
 	struct str_list default_addr_pool;
 	bool force_new_cluster, autolock;
 	bool accept_data_loss; /* force_new_cluster also on a manager that has lost some of its log */
-	int availability;      /* enum md_availability */
+	enum md_availability availability;
 	struct md_cluster_spec spec;
 };
 struct api_join_request {

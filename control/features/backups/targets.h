@@ -4,7 +4,7 @@
 
 #include "control/manager/store/store.h"
 
-enum target_action {
+enum target_action : int {
 	TARGET_NONE,    /* No node can take the copy. */
 	TARGET_KEEP,    /* The node has data in the volume, and keeps it. */
 	TARGET_FILL,    /* The node has no data in the volume. */
@@ -25,7 +25,7 @@ struct target {
 	char *member; /* A member of a stateful service had its files in the copy: "SERVICE.SLOT". It may be NULL. */
 
 	/* targets_choose fills in these fields. */
-	int action; /* enum target_action */
+	enum target_action action;
 	char *node, *hostname;
 	bool use;    /* "volume use" has to follow, with --from if the volume has several saved copies. */
 	bool missed; /* The node keeps data that cannot stand in for the saved copy, until the user has chosen. */
@@ -39,13 +39,13 @@ struct target {
 };
 
 /* The user says what becomes of data that is not the cluster's own, or is older than the backup. */
-enum other_data { OTHER_STOPS, OTHER_IS_KEPT, OTHER_IS_REPLACED, OTHER_DATA_MAX };
+enum other_data : int { OTHER_STOPS, OTHER_IS_KEPT, OTHER_IS_REPLACED, OTHER_DATA_MAX };
 
 /* A client sends this request, and gets it back with the choices. */
 struct targets {
 	SCH_LIST(struct target) copies;
 	bool force;              /* All data is replaced. */
-	int other;               /* enum other_data */
+	enum other_data other;
 	struct str_list awaited; /* The nodes with these names are neither down, nor ready with a list of volumes. */
 };
 extern const struct schema targets_schema;

@@ -54,7 +54,7 @@ struct bench_side {
 	char *bulk_tcp, *fast_path; /* as in dp_host */
 };
 
-enum bench_way {
+enum bench_way : int {
 	BENCH_WAY_UNKNOWN,
 	BENCH_WAY_LINK,
 	BENCH_WAY_SHORTCUT,
@@ -63,12 +63,12 @@ enum bench_way {
 	BENCH_WAY_MAX
 };
 /* How a virtual IP becomes the address of a task. */
-enum bench_translation { BENCH_UNTRANSLATED, BENCH_AT_CONNECT, BENCH_IN_PACKETS, BENCH_TRANSLATION_MAX };
+enum bench_translation : int { BENCH_UNTRANSLATED, BENCH_AT_CONNECT, BENCH_IN_PACKETS, BENCH_TRANSLATION_MAX };
 
 struct bench_path {
 	struct opt_u64 figures[BENCH_MEASURE_MAX]; /* in the units of bench_answer */
-	int way;                                   /* enum bench_way */
-	int translation;                           /* enum bench_translation */
+	enum bench_way way;
+	enum bench_translation translation;
 	uint32_t error;                            /* the errno that has ended its measurement, or 0 */
 	char *way_text, *error_text;               /* the manager adds these */
 };

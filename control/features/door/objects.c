@@ -67,7 +67,7 @@ static void put_route(const struct store *s, const struct md_service *svc, const
 	r->tls = h->tls;
 	r->affinity_s = l->affinity_s;
 	r->by_load = md_by_load(&svc->spec.labels);
-	r->local = l->local;
+	r->local = (enum dp_local)l->local;
 
 	strs_add_all(&r->sources, &l->sources);
 	strs_add_all(&r->addresses, &l->addresses);

@@ -9,7 +9,7 @@
 
 #include "control/features/door/objects.h"
 
-enum route_state {
+enum route_state : int {
 	ROUTE_SERVING,
 	ROUTE_ASLEEP,   /* The next request wakes a service. */
 	ROUTE_NO_TASKS, /* No task serves. */
@@ -31,7 +31,7 @@ struct route_target {
 };
 
 struct route_certificate {
-	int source;        /* enum md_cert_source */
+	enum md_cert_source source;
 	bool stands_in;    /* This certificate is served until the requested one has come. */
 	int64_t not_after; /* It is 0 until there is a certificate. */
 	int64_t renew_at;  /* It is 0 if the cluster does not renew the certificate. */
@@ -43,8 +43,9 @@ struct route_row {
 	char *host, *path, *url;
 	service_id service;
 	char *service_name;
-	int tls, protocol;       /* enum door_tls, enum door_protocol */
-	int state;               /* enum route_state */
+	enum door_tls tls;
+	enum door_protocol protocol;
+	enum route_state state;
 	char *message;           /* This explains ROUTE_TAKEN, ROUTE_CLOSED and ROUTE_NO_PORT. */
 	char *route;             /* This names a further route. It is NULL for the main one. */
 	char *rules;             /* This lists what a request must match. It may be NULL. */

@@ -22,9 +22,9 @@ static inline void httpd_answer_put(struct buf *out, unsigned status, const stru
 
 #define METRICS_PROGRAM "mesh-metrics"
 
-enum metrics_kind { METRICS_TEXT = 1, METRICS_HEALTH };
+enum metrics_kind : uint16_t { METRICS_TEXT = 1, METRICS_HEALTH };
 struct metrics_question {
-	uint16_t kind;
+	enum metrics_kind kind;
 	uint16_t port; /* of METRICS_HEALTH; 0: the node */
 };
 _Static_assert(sizeof(struct metrics_question) == 4, "it has no padding");

@@ -17,7 +17,8 @@
 enum { TASK_FD = CHANNEL_FD + 1, SHIM_FD, FDS_END };
 
 struct request {
-	int32_t job, number;
+	enum monitor_job job;
+	int32_t number;
 	char text[SHIM_LINE_MAX + 128];
 };
 

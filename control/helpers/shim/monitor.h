@@ -10,7 +10,7 @@
 
 #include "control/helpers/shim/shim.h"
 
-enum monitor_job {
+enum monitor_job : int {
 	MONITOR_SIGNAL,      /* sends the signal number to the task's first process; SIGKILL to all */
 	MONITOR_OOM_KILLS,   /* counts them */
 	MONITOR_TCP_SOCKETS, /* counts those of the network namespace whose data is not all acknowledged */

@@ -155,7 +155,7 @@ static void put_traffic(const struct store *s, const struct md_service *svc, con
 	FEATURE_CALL(extend_service, s, svc, net, valid ? &t : NULL, o);
 	if (net->spec.ingress && md_endpoint_has_ingress(svc->spec.endpoint)) {
 		o->direct_return = t.direct;
-		o->local = t.local;
+		o->local = (enum dp_local)t.local;
 		o->sources = t.sources;
 		o->addresses = t.addresses;
 		t.sources = t.addresses = (struct str_list){ 0 };

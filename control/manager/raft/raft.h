@@ -21,14 +21,14 @@
 
 /* ---- values ---- */
 
-enum raft_entry_type { RAFT_NOOP = 1, RAFT_COMMAND, RAFT_CONFIG, RAFT_ENTRY_MAX };
+enum raft_entry_type : uint8_t { RAFT_NOOP = 1, RAFT_COMMAND, RAFT_CONFIG, RAFT_ENTRY_MAX };
 
 /* Immutable and reference-counted: shared by the log, messages and writes in flight. */
 struct raft_entry {
 	uint64_t index, term;
 	uint32_t refs;
 	uint32_t n;
-	uint8_t type; /* enum raft_entry_type */
+	enum raft_entry_type type;
 	uint8_t p[];
 };
 #define RAFT_ENTRY_BYTES_MAX (8u << 20)

@@ -160,7 +160,8 @@ uint32_t wal_file_version(const uint8_t *p, size_t n)
 
 struct record {
 	enum wal_kind kind;
-	uint8_t type, flags;
+	enum raft_entry_type type;
+	uint8_t flags;
 	uint32_t n, batch;
 	uint64_t term, index;
 	const uint8_t *p;

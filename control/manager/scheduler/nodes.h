@@ -7,6 +7,7 @@
 #include "control/manager/scheduler/constraint.h"
 #include "control/manager/scheduler/drivers.h"
 #include "control/manager/scheduler/scheduler.h"
+#include "control/model/objects/node.h"
 #include "control/model/objects/task_spec.h"
 
 /* A hash table from node index to number of tasks, for one service. */
@@ -22,7 +23,7 @@ uint32_t counts_get(const struct counts *c, uint32_t key);
 struct snode {
 	struct md_node *node; /* NULL: removed; the entry stays for its tasks */
 	bool ready;
-	uint8_t disk;        /* enum md_disk_state */
+	enum md_disk_state disk;
 	int64_t cpu, memory; /* of the machine */
 	int64_t cpu_used, memory_used;
 	uint32_t tasks;                          /* number of wanted tasks */
@@ -122,7 +123,7 @@ struct ask {
 	unsigned level;  /* nodes below it ignore one of its labels */
 	bool lan;        /* is on a macvlan or ipvlan network */
 	bool secret;     /* is on an encrypted network */
-	uint8_t disk;    /* the worst enum md_disk_state that it accepts */
+	enum md_disk_state disk; /* the worst that it accepts */
 	struct driver_needs drivers;
 	struct sservice *service;
 };

@@ -14,7 +14,7 @@ struct run_request {
 	struct manager *mgr;
 	node_id node;
 	uint64_t number;
-	unsigned op;
+	enum wire_run_op op;
 	int tries;
 	struct md_task task;
 };

@@ -59,7 +59,7 @@ struct meshd {
 	bool stopping;
 	bool role_changes; /* changing between manager and worker; role_uv.c */
 	struct {
-		uint32_t role; /* enum wire_role */
+		enum wire_role role;
 		uint64_t member;
 	} role_said; /* the leader's last word on it */
 	bool leaving;

@@ -7,6 +7,7 @@
  */
 #pragma once
 
+#include "control/model/objects/node.h"
 #include "control/model/wire/wire.h"
 
 /* It is in identity/, so that an earlier version which leaves the swarm removes it too. */

@@ -14,7 +14,7 @@
 #define MD_JOB_MISSED_LEVEL 6 /* of the store that has a job's missed times and its error */
 
 /* What happens at its time while the last run still goes on. */
-enum md_overlap {
+enum md_overlap : int {
 	MD_OVERLAP_SKIP,    /* this time is left out */
 	MD_OVERLAP_QUEUE,   /* the next run begins when the last one has ended; several times make one run */
 	MD_OVERLAP_REPLACE, /* the last run is stopped */
@@ -23,7 +23,7 @@ struct md_cron {
 	bool timed; /* it has mesh.cron */
 	struct cron at;
 	char zone[65];
-	int overlap; /* enum md_overlap */
+	enum md_overlap overlap;
 	bool now;    /* also runs when it is created or its tasks change */
 };
 

@@ -40,7 +40,7 @@
 #define MD_SCALE_DOWN (120 * NS_PER_SEC)
 #define MD_SCALE_IDLE (600 * NS_PER_SEC)
 
-enum md_local { MD_LOCAL_OFF, MD_LOCAL_PREFER, MD_LOCAL_REQUIRE };
+enum md_local : int { MD_LOCAL_OFF, MD_LOCAL_PREFER, MD_LOCAL_REQUIRE };
 
 struct md_share {
 	char *service; /* a name */
@@ -57,7 +57,7 @@ struct md_policy_rule {
 struct md_policy_rules {
 	SCH_LIST(struct md_policy_rule) part;
 };
-enum md_wake { MD_WAKE_HANDSHAKE, MD_WAKE_SYN, MD_WAKE_LOOKUP };
+enum md_wake : int { MD_WAKE_HANDSHAKE, MD_WAKE_SYN, MD_WAKE_LOOKUP };
 /*
  * mesh.autoscale and the labels below it. A target is what one task should have. With several, the one that needs most
  * tasks decides.
@@ -70,12 +70,12 @@ struct md_autoscale {
 	int64_t latency;      /* target: time to answer those requests, or else to connect, ns; 0: none */
 	int64_t up, down;     /* how long more, or fewer, tasks must have been enough before their number changes, ns */
 	int64_t idle;         /* without a connection for so long, the last task goes, ns */
-	int wake;             /* enum md_wake: what proves that a client is there */
+	enum md_wake wake; /* what proves that a client is there */
 	bool balanced;        /* clients find new tasks by themselves, although they keep their connections */
 };
 struct md_labels {
 	bool direct;         /* replies go straight to the client, not through the node it connected to */
-	int local;           /* enum md_local: may connections to a published port go to other nodes? */
+	enum md_local local; /* may connections to a published port go to other nodes? */
 	uint32_t affinity_s; /* how long a client keeps its task, in s; 0 = no affinity */
 	struct str_list sources,
 		addresses; /* CIDRs: allowed clients, and node addresses on which ports are published; none = all */

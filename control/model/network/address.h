@@ -11,7 +11,7 @@
 #define MD_ADDRESS_LEVEL 8  /* of the store, and of the nodes that can hold one */
 #define MD_ADDRESSES_MAX 32 /* one heartbeat between nodes carries all */
 
-enum md_address_state {
+enum md_address_state : int {
 	MD_ADDRESS_CHECKING, /* nodes ask their link whether another machine has it */
 	MD_ADDRESS_ACTIVE,
 	MD_ADDRESS_REFUSED, /* the leader deletes it soon */
@@ -24,7 +24,7 @@ struct md_address {
 	char *addr;                  /* as ip_addr_format() writes it; its name in the store */
 	bool routed;                 /* as in dp_address */
 	struct str_list constraints; /* on its nodes, like those of a service */
-	int state;                   /* enum md_address_state */
+	enum md_address_state state;
 	struct str_list nodes;       /* as in dp_address */
 	uint64_t turn;               /* internal; as in dp_address */
 	node_id holder;              /* the last one that has reported it; empty: none yet */

@@ -27,7 +27,7 @@ struct md_instance {
 	char *address, *private_address, *user, *socket;
 };
 
-enum md_machine_state {
+enum md_machine_state : int {
 	MD_MACHINE_CREATING,
 	MD_MACHINE_JOINING,
 	MD_MACHINE_READY,
@@ -42,15 +42,15 @@ enum md_machine_state {
 extern const struct sch_enum md_machine_state_names;
 
 /* What a user has asked for. */
-enum md_removal { MD_REMOVAL_NONE, MD_REMOVAL_REQUESTED, MD_REMOVAL_FORCED, MD_REMOVAL_MAX };
+enum md_removal : int { MD_REMOVAL_NONE, MD_REMOVAL_REQUESTED, MD_REMOVAL_FORCED, MD_REMOVAL_MAX };
 
 struct md_machine {
 	struct md_instance instance; /* name and token are stored before the provider hears of them */
 	node_id node;
-	int state; /* enum md_machine_state */
+	enum md_machine_state state;
 	int64_t created_at, since;
 	char *reason;
-	int removal;       /* enum md_removal */
+	enum md_removal removal;
 	uint32_t failures; /* of the state's job */
 	uint64_t turn;     /* internal: names this state and attempt within the pool */
 };
@@ -62,7 +62,7 @@ struct md_pool {
 	SCH_LIST(struct md_machine) machines;
 	struct md_node_description
 		*template;       /* what a new machine will report; NULL: the driver has not answered yet */
-	int removal;             /* enum md_removal */
+	enum md_removal removal;
 	char *message;           /* why it has not the size that the load asks for */
 	struct str_list waiting; /* ids of the services that wait for room that its machines would give */
 	char *list_error;

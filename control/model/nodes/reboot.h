@@ -8,7 +8,7 @@
 #define MD_LABEL_REBOOT_WINDOW "mesh.reboot.window" /* of the swarm */
 #define MD_REBOOT_NS (300 * NS_PER_SEC)             /* for so long a machine that has shut down is expected back */
 
-enum md_reboot_state {
+enum md_reboot_state : int {
 	MD_REBOOT_WAITING,
 	MD_REBOOT_REBOOTING,
 	MD_REBOOT_RECOVERING, /* the machine is back, and its services are not well yet */
@@ -28,7 +28,7 @@ struct md_reboot_count {
 
 /* A node's last reboot by the leader. */
 struct md_reboot {
-	int state;     /* enum md_reboot_state */
+	enum md_reboot_state state;
 	char *message; /* what it waits for, or why it has ended so */
 	int64_t since; /* of the state */
 	bool if_required;

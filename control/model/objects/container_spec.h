@@ -4,7 +4,7 @@
 
 #include "control/model/objects/common.h"
 
-enum md_mount_type {
+enum md_mount_type : int {
 	MD_MOUNT_UNSET,
 	MD_MOUNT_BIND,
 	MD_MOUNT_VOLUME,
@@ -30,7 +30,7 @@ struct md_tmpfs_options {
 	uint32_t mode;
 };
 struct md_mount {
-	int type; /* enum md_mount_type */
+	enum md_mount_type type;
 	char *source, *target;
 	bool read_only;
 	char *consistency;

@@ -4,19 +4,19 @@
 
 #include "control/model/objects/common.h"
 
-enum md_endpoint_mode { MD_ENDPOINT_UNSET, MD_ENDPOINT_VIP, MD_ENDPOINT_DNSRR, MD_ENDPOINT_MODE_MAX };
-enum md_protocol { MD_PROTO_UNSET, MD_PROTO_TCP, MD_PROTO_UDP, MD_PROTO_SCTP, MD_PROTO_MAX };
-enum md_publish_mode { MD_PUBLISH_UNSET, MD_PUBLISH_INGRESS, MD_PUBLISH_HOST, MD_PUBLISH_MAX };
+enum md_endpoint_mode : int { MD_ENDPOINT_UNSET, MD_ENDPOINT_VIP, MD_ENDPOINT_DNSRR, MD_ENDPOINT_MODE_MAX };
+enum md_protocol : int { MD_PROTO_UNSET, MD_PROTO_TCP, MD_PROTO_UDP, MD_PROTO_SCTP, MD_PROTO_MAX };
+enum md_publish_mode : int { MD_PUBLISH_UNSET, MD_PUBLISH_INGRESS, MD_PUBLISH_HOST, MD_PUBLISH_MAX };
 
 struct md_port {
 	char *name;
-	int protocol; /* enum md_protocol */
+	enum md_protocol protocol;
 	uint32_t target, published;
-	int mode;      /* enum md_publish_mode */
+	enum md_publish_mode mode;
 	char *host_ip; /* internal: the host address on which it is published; standalone containers only */
 };
 struct md_endpoint_spec {
-	int mode; /* enum md_endpoint_mode */
+	enum md_endpoint_mode mode;
 	SCH_LIST(struct md_port) ports;
 };
 struct md_vip {

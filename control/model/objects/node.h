@@ -4,10 +4,10 @@
 
 #include "control/model/objects/common.h"
 
-enum md_node_role { MD_ROLE_WORKER, MD_ROLE_MANAGER, MD_ROLE_MAX };
-enum md_availability { MD_AVAIL_ACTIVE, MD_AVAIL_PAUSE, MD_AVAIL_DRAIN, MD_AVAIL_MAX };
-enum md_node_state { MD_NODE_UNKNOWN, MD_NODE_DOWN, MD_NODE_READY, MD_NODE_DISCONNECTED, MD_NODE_STATE_MAX };
-enum md_reachability { MD_REACH_UNKNOWN, MD_REACH_UNREACHABLE, MD_REACH_REACHABLE, MD_REACH_MAX };
+enum md_node_role : int { MD_ROLE_WORKER, MD_ROLE_MANAGER, MD_ROLE_MAX };
+enum md_availability : int { MD_AVAIL_ACTIVE, MD_AVAIL_PAUSE, MD_AVAIL_DRAIN, MD_AVAIL_MAX };
+enum md_node_state : int { MD_NODE_UNKNOWN, MD_NODE_DOWN, MD_NODE_READY, MD_NODE_DISCONNECTED, MD_NODE_STATE_MAX };
+enum md_reachability : int { MD_REACH_UNKNOWN, MD_REACH_UNREACHABLE, MD_REACH_REACHABLE, MD_REACH_MAX };
 
 struct md_plugin {
 	char *type, *name;
@@ -20,7 +20,7 @@ struct md_engine {
 /* internal: a port on which a program of the host listens; no service can be published on it. */
 struct md_host_port {
 	uint16_t port;
-	int protocol;  /* enum md_protocol */
+	enum md_protocol protocol;
 	char *process; /* its name if known, may be NULL */
 	char *address; /* see dataplane/state/listener.h; NULL: any */
 };
@@ -32,9 +32,9 @@ struct md_path {
 	node_id relay; /* the node in between */
 };
 /* A nearly full node gets no new tasks, and a full one none at all (control/manager/scheduler/scheduler.h). */
-enum md_disk_state { MD_DISK_OK, MD_DISK_NEARLY_FULL, MD_DISK_FULL, MD_DISK_STATE_MAX };
+enum md_disk_state : int { MD_DISK_OK, MD_DISK_NEARLY_FULL, MD_DISK_FULL, MD_DISK_STATE_MAX };
 struct md_disk {
-	int state; /* enum md_disk_state */
+	enum md_disk_state state;
 	char *why; /* "120MB of 40GB are free in /var/lib/mesh", when the state began */
 };
 struct dp_address_status;
@@ -46,7 +46,7 @@ struct md_node_description {
 	struct md_engine engine;
 	struct md_tls_info tls;
 	char *data_plane;                         /* internal: driver in use and why, "ebpf" / "nft: <reason>" */
-	uint32_t driver_cause;                    /* internal: enum cause, why the driver is nft */
+	enum cause driver_cause; /* internal: why the driver is nft */
 	char *driver_failure;                     /* internal: why the ebpf driver did not start */
 	char *data_path_addr;                     /* internal: address for VXLAN packets to this node */
 	struct str_list host_addrs;               /* internal: all addresses of the host, for published ports */
@@ -80,18 +80,18 @@ struct md_node_description {
 struct md_node_spec {
 	char *name;
 	struct str_map labels;
-	int role;         /* enum md_node_role */
-	int availability; /* enum md_availability */
+	enum md_node_role role;
+	enum md_availability availability;
 };
 struct md_node_status {
-	int state; /* enum md_node_state */
+	enum md_node_state state;
 	char *message;
 	char *addr;
-	uint32_t cause; /* internal: enum cause, of the message */
+	enum cause cause; /* internal: of the message */
 };
 struct md_manager_status {
 	bool leader;
-	int reachability; /* enum md_reachability */
+	enum md_reachability reachability;
 	char *addr;       /* host:port */
 	uint64_t raft_id; /* internal */
 };

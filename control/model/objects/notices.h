@@ -7,7 +7,7 @@
 #define MD_NOTICES_ID "notices000000000000000000" /* The only object has this id. There is none without a webhook. */
 #define MD_NOTICES_MAX 50                         /* At most so many notices wait for the receiver. */
 
-enum md_notice_state {
+enum md_notice_state : int {
 	MD_NOTICE_WARNING,
 	MD_NOTICE_ERROR,
 	MD_NOTICE_RESOLVED,
@@ -20,7 +20,7 @@ extern const struct sch_enum md_notice_state_names;
 /* A notice is one message to the owner. */
 struct md_notice {
 	uint64_t number; /* Only a notice of the inbox has one. */
-	int state;       /* enum md_notice_state */
+	enum md_notice_state state;
 	char *subject;   /* It is about this, such as "node n2". */
 	char *cause;     /* This is the word of a finding's code. */
 	char *text;      /* It may have several lines. */

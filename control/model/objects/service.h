@@ -5,9 +5,9 @@
 #include "control/model/objects/endpoint.h"
 #include "control/model/objects/task_spec.h"
 
-enum md_failure_action { MD_FAILURE_UNSET, MD_FAILURE_PAUSE, MD_FAILURE_CONTINUE, MD_FAILURE_ROLLBACK, MD_FAILURE_MAX };
-enum md_update_order { MD_ORDER_UNSET, MD_ORDER_STOP_FIRST, MD_ORDER_START_FIRST, MD_ORDER_MAX };
-enum md_update_state {
+enum md_failure_action : int { MD_FAILURE_UNSET, MD_FAILURE_PAUSE, MD_FAILURE_CONTINUE, MD_FAILURE_ROLLBACK, MD_FAILURE_MAX };
+enum md_update_order : int { MD_ORDER_UNSET, MD_ORDER_STOP_FIRST, MD_ORDER_START_FIRST, MD_ORDER_MAX };
+enum md_update_state : int {
 	MD_UPDATE_NONE,
 	MD_UPDATE_UPDATING,
 	MD_UPDATE_PAUSED,
@@ -34,10 +34,10 @@ struct md_mode { /* exactly one is set; all NULL means replicated, 1 */
 struct md_update_config {
 	uint64_t parallelism;
 	int64_t delay;
-	int failure_action; /* enum md_failure_action */
+	enum md_failure_action failure_action;
 	int64_t monitor;
 	double max_failure_ratio;
-	int order; /* enum md_update_order */
+	enum md_update_order order;
 };
 struct md_service_spec {
 	char *name;
@@ -49,7 +49,7 @@ struct md_service_spec {
 	struct md_endpoint_spec *endpoint;
 };
 struct md_update_status {
-	int state;           /* enum md_update_state */
+	enum md_update_state state;
 	task_id failed_task; /* internal: the task that has paused the update, or begun the rollback */
 	int64_t started_at, completed_at;
 	char *message;
@@ -62,7 +62,7 @@ struct md_ready_before {
 	bool unchecked; /* The tasks had no check, so it is unknown how many will pass it. */
 };
 /* internal: has the job a label mesh.cron (control/model/labels/cron.h), and has its present iteration begun? */
-enum md_job_clock {
+enum md_job_clock : uint8_t {
 	MD_JOB_UNTIMED,
 	MD_JOB_RESTS,
 	MD_JOB_RUNS,
@@ -71,7 +71,7 @@ enum md_job_clock {
 struct md_job_status {
 	struct md_version iteration;
 	int64_t last_execution;
-	uint8_t clock; /* enum md_job_clock */
+	enum md_job_clock clock;
 	/* of a job with mesh.cron: */
 	int64_t next_execution;
 	char *schedule;  /* internal: the labels from which next_execution was counted ... */

@@ -4,7 +4,7 @@
 
 #include "control/model/objects/common.h"
 
-enum md_stop_cause {
+enum md_stop_cause : int {
 	MD_STOP_UPDATE, /* A rollback is an update too. */
 	MD_STOP_RESTART,
 	MD_STOP_SCALE,
@@ -26,7 +26,7 @@ enum md_stop_cause {
 };
 #define MD_STOP_FIRST_FORCED MD_STOP_SPARE
 
-enum md_wait_reason {
+enum md_wait_reason : int {
 	MD_WAIT_NONE,      /* The task may stop. */
 	MD_WAIT_STOPPING,  /* Another member stops. */
 	MD_WAIT_MATE,      /* A task of its pod leaves before it. */
@@ -43,8 +43,8 @@ enum md_wait_reason {
 
 /* A task is to stop, and waits. */
 struct md_stop_wait {
-	int cause;       /* enum md_stop_cause */
-	int reason;      /* enum md_wait_reason */
+	enum md_stop_cause cause;
+	enum md_wait_reason reason;
 	task_id awaited; /* It is empty if no single task is waited for. */
 	char *text;      /* It follows the words "waits for". */
 };

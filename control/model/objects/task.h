@@ -9,7 +9,7 @@
 #include "control/model/objects/stop.h"
 
 /* A task only moves forward in this order. */
-enum md_task_state {
+enum md_task_state : int {
 	MD_TASK_NEW,
 	MD_TASK_ALLOCATED, /* has its addresses and ports */
 	MD_TASK_PENDING,
@@ -28,10 +28,10 @@ enum md_task_state {
 	MD_TASK_STATE_MAX
 };
 /* internal: is a task ready for traffic (docs/internals/tasks.md#drain)? */
-enum md_traffic { MD_TRAFFIC_NONE, MD_TRAFFIC_STARTING, MD_TRAFFIC_SERVING, MD_TRAFFIC_MAX };
+enum md_traffic : int { MD_TRAFFIC_NONE, MD_TRAFFIC_STARTING, MD_TRAFFIC_SERVING, MD_TRAFFIC_MAX };
 
 /* This is the latest health check of a task that has been healthy. Only tasks with mesh.stateful or mesh.ready report it. */
-enum md_last_check {
+enum md_last_check : int {
 	MD_CHECK_PASSED,
 	MD_CHECK_FAILED,
 	MD_CHECK_KEEPS_FAILING, /* All checks of the last MD_SICK_S seconds have failed. */
@@ -55,11 +55,11 @@ struct md_readiness {
 };
 struct md_task_status {
 	int64_t timestamp;
-	int state; /* enum md_task_state */
+	enum md_task_state state;
 	char *message, *err;
 	struct md_container_status *container;
 	struct md_port_status ports;
-	int traffic;                      /* internal, enum md_traffic, reported by its node */
+	enum md_traffic traffic; /* internal: reported by its node */
 	char *silent;                     /* internal: "1514/tcp 30000-30100/udp", published ports without a listener */
 	struct str_map anonymous;         /* internal: path in the container -> name, of its anonymous volumes */
 	struct str_list folders;          /* internal: the sources of its bind mounts that meshd has made */
@@ -67,13 +67,13 @@ struct md_task_status {
 	SCH_LIST(struct md_port) listens; /* internal: protocol and target of the ports that it listens on */
 	/* Internal, behind the front door: the TCP ports of its ingress address, like silent, or "none". NULL: not known. */
 	char *ingress_ports;
-	uint32_t cause;           /* internal: enum cause, of err or of its wait; read it with md_task_cause */
+	enum cause cause; /* internal: of err or of its wait; read it with md_task_cause */
 	char *subject;            /* internal: read it with md_task_subject */
 	struct wait_parts *parts; /* internal: read them with md_task_wait_parts */
 	struct dp_port_states
 		faults; /* internal: TCP ports that take no connections, and open ones that listens lacks */
 	struct md_readiness *readiness; /* It is NULL until a check has ended. */
-	int last_check;                 /* internal: enum md_last_check */
+	enum md_last_check last_check; /* internal */
 };
 struct dp_lan;
 struct md_attachment { /* a task's attachment to one network, from the allocator */
@@ -84,9 +84,9 @@ struct md_attachment { /* a task's attachment to one network, from the allocator
 		lan; /* internal: of a macvlan or ipvlan network; it comes with the addresses, once the task has a node */
 };
 /* What a task's home means to it (control/manager/orchestrator/placement/home.h). */
-enum md_homing { MD_HOME_PREFERRED, MD_HOME_RETURNS, MD_HOME_AWAITED };
+enum md_homing : uint32_t { MD_HOME_PREFERRED, MD_HOME_RETURNS, MD_HOME_AWAITED };
 /* A task with the present spec may be replaced too. */
-enum md_replacement {
+enum md_replacement : int {
 	MD_REPLACEMENT_NONE,
 	MD_REPLACEMENT_MOVE,    /* A new task on another node replaces it once that runs. */
 	MD_REPLACEMENT_RESTART, /* A user has restarted it, so it gives way in the order of the service's updates. */
@@ -100,7 +100,7 @@ struct md_task {
 	uint64_t slot; /* 0 for global services */
 	node_id node;
 	struct md_task_status status;
-	int desired_state; /* enum md_task_state */
+	enum md_task_state desired_state;
 	SCH_LIST(struct md_attachment) attachments;
 	SCH_LIST(struct md_generic) generic; /* assigned generic resources */
 	struct md_version *job_iteration;
@@ -112,7 +112,7 @@ struct md_task {
 	struct str_map anonymous;       /* the anonymous volumes that it takes over from its slot: path -> name */
 	struct str_list new_folders;    /* It has left these behind in a failover, so its node may make them. */
 	struct str_list mounted_files;  /* Its service has these (service.h). */
-	int replacement;                /* enum md_replacement; read it with md_task_replacement */
+	enum md_replacement replacement; /* read it with md_task_replacement */
 	bool old_moving;                /* It stands for a replacement below MD_GATE_LEVEL. */
 	struct md_stop_wait *stop_wait; /* It is NULL unless a stop waits, and for that of an update. */
 	bool drained;                   /* every live node has acknowledged that no new connection goes to it */
@@ -129,7 +129,7 @@ struct md_task {
 	uint32_t weight;               /* percent of an ordinary share, by mesh.balance; 0: 100 */
 	bool stays;                    /* it gets no successor while its machine shuts down */
 	node_id home;                  /* where its slot ran before a shutdown; may be empty */
-	uint32_t homing;               /* enum md_homing */
+	enum md_homing homing;
 };
 
 /* The addresses of a task that was stopped on purpose (control/manager/allocator/former.h). It has the task's id. */

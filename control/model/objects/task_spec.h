@@ -4,7 +4,7 @@
 
 #include "control/model/objects/container_spec.h"
 
-enum md_restart_condition { MD_RESTART_UNSET, MD_RESTART_NONE, MD_RESTART_ON_FAILURE, MD_RESTART_ANY, MD_RESTART_MAX };
+enum md_restart_condition : int { MD_RESTART_UNSET, MD_RESTART_NONE, MD_RESTART_ON_FAILURE, MD_RESTART_ANY, MD_RESTART_MAX };
 
 struct md_limit {
 	int64_t nano_cpus, memory_bytes, pids;
@@ -14,7 +14,7 @@ struct md_resource_requirements {
 	struct md_resources *reservations;
 };
 struct md_restart_policy {
-	int condition; /* enum md_restart_condition */
+	enum md_restart_condition condition;
 	struct opt_i64 delay;
 	struct opt_u64 max_attempts;
 	struct opt_i64 window;
@@ -56,7 +56,7 @@ struct md_privilege_spec {
 	struct str_map annotations; /* for the OCI runtime */
 	char *domainname;
 };
-enum md_again { MD_AGAIN_NO, MD_AGAIN_ON_FAILURE, MD_AGAIN_ALWAYS, MD_AGAIN_UNLESS_STOPPED, MD_AGAIN_MAX };
+enum md_again : int { MD_AGAIN_NO, MD_AGAIN_ON_FAILURE, MD_AGAIN_ALWAYS, MD_AGAIN_UNLESS_STOPPED, MD_AGAIN_MAX };
 /* A task without a service: a standalone container (docker run), or an address lease (agent/standalone/leases.h). */
 struct md_attachment_spec {
 	char *container_id;
@@ -67,7 +67,7 @@ struct md_attachment_spec {
 	char *previous;   /* internal: the task of the same container's last run, whose files it takes over */
 	/* internal: */
 	bool local;         /* its node manages it; false in what earlier releases left to the managers */
-	int again;          /* enum md_again */
+	enum md_again again;
 	uint32_t again_max; /* MD_AGAIN_ON_FAILURE: restarts in a row, 0 = any number */
 	struct md_privilege_spec *privileges;
 	char *host_config; /* JSON; read it with md_host_config_of (host_config.h) */

@@ -15,21 +15,21 @@
 #define MD_SECRET_ACCOUNT "acme:account"     /* the key of the ACME account, PEM */
 
 /* Where a certificate comes from: the cluster's authority, an ACME server, or a secret of a user. */
-enum md_cert_source { MD_CERT_CLUSTER, MD_CERT_ACME, MD_CERT_SECRET, MD_CERT_SOURCE_MAX };
+enum md_cert_source : int { MD_CERT_CLUSTER, MD_CERT_ACME, MD_CERT_SECRET, MD_CERT_SOURCE_MAX };
 extern const struct sch_enum md_cert_source_names;
 
 /* What is known about the certificate of one name. The secret's data is empty if none could be made. */
 struct md_certificate {
 	char *host; /* "shop.example.com", "*.example.com" */
-	int source; /* enum md_cert_source, of the secret's data */
-	int wanted; /* enum md_cert_source; while it differs, the data stands in */
+	enum md_cert_source source; /* of the secret's data */
+	enum md_cert_source wanted; /* while it differs, the data stands in */
 	char *origin; /* the id of the authority's secret, the URL of the ACME directory, or the ids of the user's secrets */
 	int64_t not_before, not_after;
 	int64_t renew_at;      /* 0: the cluster does not renew it */
 	uint32_t attempts;     /* orders that have begun since the last success */
 	int64_t retry_at;      /* no order begins before */
 	char *error;           /* why the last attempt failed */
-	uint32_t cause;        /* enum cause, of error */
+	enum cause cause; /* of error */
 	bool ordering;         /* an order has begun, and its result is not stored yet */
 	bool unused;           /* no route has the name, and no node gets the certificate */
 	struct str_list names; /* all DNS names of a user's certificate */

@@ -24,11 +24,11 @@ struct door_target {
 };
 #define DOOR_SHARE_FULL 100 /* percent; what a task of such a target gets otherwise */
 
-enum door_match { DOOR_MATCH_HEADER, DOOR_MATCH_COOKIE, DOOR_MATCH_RANGE, DOOR_MATCH_MAX };
+enum door_match : int { DOOR_MATCH_HEADER, DOOR_MATCH_COOKIE, DOOR_MATCH_RANGE, DOOR_MATCH_MAX };
 extern const struct sch_enum door_match_names; /* "header", "cookie", "range" */
 /* Requests that match go to one target. If that is missing, or has no task and does not sleep, the weights decide. */
 struct door_rule {
-	int match;          /* enum door_match */
+	enum door_match match;
 	char *name;         /* of the header or cookie; NULL for a range */
 	char *value;        /* an address or range, or the exact value; NULL: any value */
 	service_id service; /* one of the route's targets; empty: it does not exist */
@@ -38,7 +38,8 @@ struct door_rule {
 struct door_earlier {
 	struct str_list tasks; /* ids */
 	uint32_t port;
-	int protocol, proxy_protocol;
+	enum door_protocol protocol;
+	enum door_proxy_protocol proxy_protocol;
 	struct str_map options; /* only backend.tls* */
 	char *roots;
 };
@@ -54,16 +55,16 @@ struct door_route {
 	service_id service;           /* the key */
 	char *name;                   /* of the service */
 	struct str_list hosts, paths; /* as in struct md_http; at least one of each */
-	int protocol;                 /* enum door_protocol; for all targets */
-	int tls;                      /* enum door_tls; routes of one host agree on whether it is passed through */
+	enum door_protocol protocol; /* for all targets */
+	enum door_tls tls; /* routes of one host agree on whether it is passed through */
 	SCH_LIST(struct door_target) targets;  /* the service alone, or those of its split; one at least has a weight */
 	SCH_LIST(struct door_rule) rules;      /* the first one that matches decides */
 	uint32_t affinity_s;                   /* how long a client's address keeps its task; 0: not at all */
 	struct str_list sources;               /* addresses or ranges of the clients that may use it; none: all */
 	struct str_list addresses;             /* addresses or ranges of the node on which it answers; none: all */
 	bool encrypted;                        /* packets to its tasks must be encrypted between nodes */
-	int local;                             /* enum dp_local: may requests go to tasks on other nodes? */
-	int proxy_protocol;                    /* enum door_proxy_protocol; for all targets */
+	enum dp_local local; /* may requests go to tasks on other nodes? */
+	enum door_proxy_protocol proxy_protocol; /* for all targets */
 	bool by_load;                          /* a request goes to the task that has the fewest */
 	SCH_LIST(struct door_earlier) earlier; /* of its own service */
 	SCH_LIST(struct door_check) checks;
@@ -119,11 +120,11 @@ struct door_settings {
 	struct str_list tokens;
 };
 
-enum door_kind { DOOR_ROUTE, DOOR_CERT, DOOR_SETTINGS, DOOR_INTERNAL, DOOR_KIND_MAX };
+enum door_kind : int { DOOR_ROUTE, DOOR_CERT, DOOR_SETTINGS, DOOR_INTERNAL, DOOR_KIND_MAX };
 
 /* One change. For a removal only the key of the object is set. */
 struct door_change {
-	int kind; /* enum door_kind */
+	enum door_kind kind;
 	bool del;
 	struct door_route *route; /* the one that kind names, others NULL; DOOR_INTERNAL has a route too */
 	struct door_cert *cert;

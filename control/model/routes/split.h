@@ -20,7 +20,7 @@
 #define MD_LABEL_SPLIT_FROM "mesh.split.from"
 
 struct md_split_rule {
-	int match;     /* enum door_match */
+	enum door_match match;
 	char *name;    /* of the header or cookie: letters, digits and "_.-"; NULL for a range */
 	char *value;   /* letters, digits and "_.~+/=:@-"; NULL: any. A range has a prefix, and no bits behind it */
 	char *service; /* a name */

@@ -18,7 +18,7 @@ struct md_repository {
 	char *known_hosts;           /* NULL: the first key of each server is trusted */
 };
 
-enum md_follow_state {
+enum md_follow_state : int {
 	MD_FOLLOW_PENDING,   /* the branch is to be deployed, whichever commit it has */
 	MD_FOLLOW_DEPLOYING, /* the commit is built, or its release runs */
 	MD_FOLLOW_DEPLOYED,  /* its release has ended, and has not failed */
@@ -29,7 +29,7 @@ enum md_follow_state {
 extern const struct sch_enum md_follow_state_names;
 
 struct md_follow_status {
-	int state; /* enum md_follow_state */
+	enum md_follow_state state;
 	int64_t since;
 	char *commit;
 	uint64_t release;      /* the number of the commit's; 0: it has none */

@@ -7,15 +7,15 @@
 
 #include "control/model/objects/service.h"
 
-enum md_release_state {
+enum md_release_state : int {
 	MD_RELEASE_RUNNING,
 	MD_RELEASE_COMPLETED,
 	MD_RELEASE_FAILED,
 	MD_RELEASE_SUPERSEDED,
 	MD_RELEASE_STATE_MAX
 };
-enum md_step_action { MD_ACTION_KEEP, MD_ACTION_CREATE, MD_ACTION_UPDATE, MD_ACTION_REMOVE, MD_ACTION_MAX };
-enum md_step_state {
+enum md_step_action : int { MD_ACTION_KEEP, MD_ACTION_CREATE, MD_ACTION_UPDATE, MD_ACTION_REMOVE, MD_ACTION_MAX };
+enum md_step_state : int {
 	MD_STEP_WAITING,
 	MD_STEP_RUNNING,
 	MD_STEP_COMPLETED,
@@ -23,19 +23,19 @@ enum md_step_state {
 	MD_STEP_SKIPPED,
 	MD_STEP_STATE_MAX
 };
-enum md_condition { MD_CONDITION_STARTED, MD_CONDITION_HEALTHY, MD_CONDITION_COMPLETED, MD_CONDITION_MAX };
+enum md_condition : int { MD_CONDITION_STARTED, MD_CONDITION_HEALTHY, MD_CONDITION_COMPLETED, MD_CONDITION_MAX };
 extern const struct sch_enum md_release_state_names, md_step_action_names, md_step_state_names, md_condition_names;
 
 struct md_dependency {
 	char *service;
-	int condition; /* enum md_condition */
+	enum md_condition condition;
 	bool required;
 };
 /* What a release does to one service. */
 struct md_release_step {
 	char *name;
-	int action;                           /* enum md_step_action */
-	int state;                            /* enum md_step_state */
+	enum md_step_action action;
+	enum md_step_state state;
 	char *message;                        /* what holds it up, or why it has failed */
 	SCH_LIST(struct md_dependency) after; /* those that it still waits for */
 	struct str_list passed_over;          /* dependencies without which it went on */
@@ -51,7 +51,7 @@ struct md_release {
 	uint64_t number;
 	char *author, *commit;
 	uint64_t rollback_of; /* a number, or 0 */
-	int state;            /* enum md_release_state */
+	enum md_release_state state;
 	char *message;
 	int64_t ended_at;
 	int64_t timeout; /* how long it waits without progress; 0: the defaults */

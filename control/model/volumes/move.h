@@ -12,7 +12,7 @@
 
 #define MD_MOVES_LEVEL 6
 
-enum md_move_state {
+enum md_move_state : int {
 	MD_MOVE_COPYING,   /* passes run while the tasks do */
 	MD_MOVE_PAUSED,    /* the tasks were stopped in vain too often; a user has to resume it */
 	MD_MOVE_STOPPING,  /* the tasks were told to stop */
@@ -29,7 +29,7 @@ struct md_move {
 	struct str_list volumes; /* all that its tasks and their pods need on one node */
 	node_id from, to;
 	bool drain;                                   /* the leader began it because from is drained */
-	int state;                                    /* enum md_move_state */
+	enum md_move_state state;
 	int64_t since;                                /* when the state or the pass began */
 	uint32_t pass;                                /* only grows; 0: none was ordered yet */
 	bool passed;                                  /* the pass has ended, well or not */

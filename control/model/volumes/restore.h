@@ -6,7 +6,7 @@
 
 #define MD_RESTORE_ID "restore000000000000000000" /* of the only object */
 
-enum md_arrival {
+enum md_arrival : int {
 	MD_ARRIVAL_WAITS,
 	MD_ARRIVAL_RESTORED, /* The node has the files of the backup. */
 	MD_ARRIVAL_KEPT,     /* Data that the node had stands in for them. */
@@ -20,7 +20,7 @@ struct md_restored {
 	char *path;                 /* Only a folder has one. */
 	char *from, *from_hostname; /* It was saved from this node. */
 	char *backup;          /* Its files are those of this backup, which may be an earlier one than the restore's. */
-	int arrival;           /* enum md_arrival */
+	enum md_arrival arrival;
 	char *node, *hostname; /* It goes to this node, if one was found. */
 	char *why;             /* This says why it waits, or was kept. */
 };

@@ -21,7 +21,7 @@ static inline bool md_task_awaits_volume(const struct md_task *t)
 }
 
 /* A standby becomes the copy in use when a task has put its generation on the disk (features/volumes/moves/failover.h). */
-enum md_takeover {
+enum md_takeover : int {
 	MD_TAKEOVER_NONE,
 	MD_TAKEOVER_ALLOWED,  /* tasks may be sent to it */
 	MD_TAKEOVER_TRIED,    /* one was */
@@ -56,7 +56,7 @@ struct md_volume_copy {
 	char *group; /* those with the same group are taken at one moment */
 	int64_t refresh_ns;
 	char *error;       /* of the last pass */
-	int takeover;      /* enum md_takeover */
+	enum md_takeover takeover;
 	char *no_failover; /* of a copy in use that is lost: why its standby does not take over by itself */
 	/* What its node has reported. Size, time and containers are stored only now and then (features/volumes/copies/reports.h). */
 	bool reported; /* false: a task was sent there, and the node has not listed the volume yet */

@@ -10,7 +10,7 @@
 #define WIRE_BUSY "busy"
 
 /* The lower, the less is lost when the task stops. */
-enum md_busy {
+enum md_busy : uint32_t {
 	MD_BUSY_IDLE,
 	MD_BUSY_CONNECTED, /* clients are connected, and nothing happens */
 	MD_BUSY_WORKS,     /* a client waits for an answer or exchanges data, or the task computes */
@@ -18,7 +18,7 @@ enum md_busy {
 
 struct wire_busy_task {
 	task_id task;
-	uint32_t busy; /* enum md_busy */
+	enum md_busy busy;
 };
 struct wire_busy {
 	SCH_LIST(struct wire_busy_task) tasks; /* those that are not idle */

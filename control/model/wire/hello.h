@@ -8,7 +8,7 @@
 struct wire_hello {
 	struct md_node_description description;
 	char *meshd_version;
-	int availability; /* enum md_availability requested at join; ignored later */
+	enum md_availability availability; /* requested at join; ignored later */
 	bool echo;        /* answer each heartbeat with one */
 	bool clone;       /* this daemon was refused as a clone */
 };

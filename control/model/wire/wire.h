@@ -48,13 +48,13 @@ struct wire_manager {
 	node_id node;
 	char *addr; /* host:port */
 };
-enum wire_role { WIRE_ROLE_UNSAID, WIRE_ROLE_WORKER, WIRE_ROLE_MANAGER };
+enum wire_role : uint32_t { WIRE_ROLE_UNSAID, WIRE_ROLE_WORKER, WIRE_ROLE_MANAGER };
 struct wire_welcome {
 	int64_t heartbeat_ns; /* send a heartbeat this often */
 	uint32_t data_path_port;
 	SCH_LIST(struct wire_manager) managers;
 	node_id leader;       /* with WIRE_ELSEWHERE; empty: unknown */
-	uint32_t role;        /* enum wire_role that this node should have */
+	enum wire_role role; /* that this node should have */
 	uint64_t member;      /* Raft id, for a manager */
 	struct bytes roots;   /* root certificates to trust, DER; the first one issues certificates */
 	bool finds;           /* this manager answers WIRE_FIND */
@@ -211,10 +211,10 @@ struct wire_volume { /* see struct md_volume_copy */
 	char *driver;
 };
 /* What a disk has besides the volumes that managers store. */
-enum wire_data_kind { WIRE_CONTAINER, WIRE_LOOSE_VOLUME, WIRE_BIND, WIRE_IMAGE };
+enum wire_data_kind : uint32_t { WIRE_CONTAINER, WIRE_LOOSE_VOLUME, WIRE_BIND, WIRE_IMAGE };
 #define WIRE_DATA_MAX 256 /* of each kind; one more without an id stands for the others */
 struct wire_data {
-	uint32_t kind; /* enum wire_data_kind */
+	enum wire_data_kind kind;
 	char *name;    /* of a bind mount: its source */
 	char *id;      /* of an image */
 	char *service; /* that has had the bind mount; NULL: a standalone container */

@@ -8,6 +8,7 @@
 
 #include "base/core/buf.h"
 #include "base/net/ip_addr.h"
+#include "dataplane/state/state.h"
 
 #define HEARTBEAT_SECRET 32
 #define HEARTBEAT_ENTRIES 32 /* so many fit a packet of 1280 bytes */
@@ -22,7 +23,7 @@ struct heartbeat_entry {
 	bool leased;        /* its kernel drops the address when the daemon does not renew it */
 	bool willing;       /* it would take the address */
 	bool hears;         /* neighbours on the link answer it */
-	uint8_t fault;      /* enum dp_fault; earlier releases have none */
+	enum dp_fault fault;
 	struct ip_addr via; /* its own address on the link, while it may have connections; else none */
 };
 

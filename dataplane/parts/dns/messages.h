@@ -123,9 +123,9 @@ struct dns_grant {
 	uint16_t n;
 	struct ip_addr addrs[DNS_GRANT_MAX];
 };
-enum dns_request_kind { DNS_REQUEST_ECHO = 1, DNS_REQUEST_WAKE, DNS_REQUEST_GRANT };
+enum dns_request_kind : uint32_t { DNS_REQUEST_ECHO = 1, DNS_REQUEST_WAKE, DNS_REQUEST_GRANT };
 struct dns_request {
-	uint32_t kind;
+	enum dns_request_kind kind;
 	union {
 		uint64_t nonce;
 		service_id service;

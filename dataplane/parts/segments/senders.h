@@ -14,7 +14,7 @@ struct sender {
 	struct ip_addr ip; /* of the interface by which the task leaves */
 	struct ip_addr as; /* its address outside; none: masquerading chooses */
 	uint16_t port, published;
-	int state; /* enum dp_backend_state; it only ranks the candidates */
+	enum dp_backend_state state; /* it only ranks the candidates */
 };
 struct senders VEC(struct sender);
 

@@ -54,10 +54,10 @@ static inline bool bench_answer_decode(const void *p, size_t n, struct bench_ans
 	return out->error <= BENCH_ERRNO_MAX && out->value <= BENCH_VALUE_MAX;
 }
 
-enum bench_service { BENCH_ECHO = 'e', BENCH_COUNT = 'c' };
+enum bench_service : uint8_t { BENCH_ECHO = 'e', BENCH_COUNT = 'c' };
 struct bench_hello {
 	char token[BENCH_TOKEN_BYTES];
-	uint8_t service; /* enum bench_service */
+	enum bench_service service;
 };
 _Static_assert(sizeof(struct bench_hello) == BENCH_TOKEN_BYTES + 1, "a hello has no padding");
 

@@ -6,7 +6,7 @@
 #include "control/model/routes/certificate.h"
 
 struct wish {
-	int source;             /* enum md_cert_source */
+	enum md_cert_source source;
 	bool by_label;          /* A label has chosen the source. */
 	struct own_secrets own; /* This is valid with MD_CERT_SECRET, unless error is set. */
 	char *error;            /* This says why the secrets were not found. */

@@ -150,7 +150,7 @@ struct selection {
 	const struct door_node *node;
 	const struct door_target *target;
 	const struct str_list *near;
-	int local; /* enum dp_local */
+	enum dp_local local;
 	struct templates templates;
 	uint32_t forced_port; /* Unless it is 0, it replaces the ports of the templates. */
 };

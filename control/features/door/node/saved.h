@@ -16,7 +16,7 @@ struct door_place {
 	node_id node; /* The data plane knows the proxy as a task with this id. */
 	network_id network;
 	char addr[IP_ADDR_TEXT_MAX];
-	unsigned ports; /* enum door_ports */
+	enum door_ports ports;
 };
 int door_place_save(const char *dir, const struct door_place *p, struct mesh_err *err) MESH_MUST_CHECK;
 bool door_place_load(const char *dir, struct door_place *out);

@@ -31,7 +31,7 @@ struct attempt {
 
 struct step {
 	enum store_kind kind;
-	int action; /* enum md_step_action */
+	enum md_step_action action;
 	const char *name;
 	const json_t *json, *spec;
 };

@@ -9,7 +9,7 @@
 #include "base/core/map.h"
 #include "control/manager/store/store.h"
 
-enum deploy_action {
+enum deploy_action : int {
 	DEPLOY_AS_GIVEN,
 	DEPLOY_KEEP,   /* The service keeps its data, which is at another path. */
 	DEPLOY_FOLLOW, /* The data has moved to the source from another path. */
@@ -26,7 +26,7 @@ struct deploy_mount {
 	bool read_only;
 
 	/* deploy_decide fills in these fields. */
-	int action;            /* enum deploy_action */
+	enum deploy_action action;
 	char *path, *hostname; /* The data is here, or was. */
 	bool missing;          /* The data that the service keeps is not on the disk. */
 	bool newly_saved;      /* It is read-only or a single file, and no backup of the cluster has it yet. */

@@ -125,7 +125,7 @@ struct takeover {
 	struct str_list volumes;
 	node_id node;
 	uint64_t generation;
-	int state;   /* This is the furthest enum md_takeover of any of the copies. */
+	enum md_takeover state; /* This is the furthest of any of the copies. */
 	bool used;   /* One of them has the generation on disk, so a task may have run. */
 	bool unused; /* All have the generation below on disk, so no task has run. */
 };
