@@ -68,7 +68,7 @@ enum sch_type : uint8_t {
 	SCH_OPT_BOOL, /* struct opt_bool */
 	SCH_STR,      /* char *, NULL = empty */
 	SCH_ID,       /* char[26] or an id struct */
-	SCH_ENUM,     /* int; names in .names, text in JSON */
+	SCH_ENUM,     /* an enum of the size of int; names in .names, text in JSON */
 	SCH_BYTES,    /* struct bytes; base64 in JSON */
 	SCH_STRS,     /* struct str_list */
 	SCH_MAP,      /* struct str_map */
@@ -114,31 +114,65 @@ struct schema {
 
 /*
  * The table of struct md_x is written with  #define T md_x  and one line for each field:
- *   SCHEMA(SF(1, STR, "Name", name, SCH_ALWAYS), SF_OBJ(2, "Spec", spec, &md_spec_schema, 0), ...);
+ *   SCHEMA(SF(1, STR, "Name", name, SCH_ALWAYS), SF_OBJ(2, "Spec", spec, md_spec, 0), ...);
+ * A row whose type is not that of its member does not compile.
  */
 #define SF(tag_, type_, json_, member_, flags_)                                                                        \
-	{                                                                                                              \
-		.tag = (tag_), .type = SCH_##type_, .flags = (flags_), .name = (json_),                                \
-		.off = offsetof(struct T, member_)                                                                     \
-	}
+	SF_ROW(tag_, SCH_##type_, json_, member_, flags_, SCH_HOLDS_##type_(SCH_MEMBER(member_)))
 #define SF_ENUM(tag_, json_, member_, names_, flags_)                                                                  \
-	{                                                                                                              \
-		.tag = (tag_), .type = SCH_ENUM, .flags = (flags_), .name = (json_),                                   \
-		.off = offsetof(struct T, member_), .names = (names_)                                                  \
-	}
+	SF_ROW(tag_, SCH_ENUM, json_, member_, flags_, SCH_HOLDS_ENUM(SCH_MEMBER(member_)), .names = (names_))
+/* The member is an int whose values have names, such as the kernel's number of a protocol. */
+#define SF_NAMED(tag_, json_, member_, names_, flags_) \
+	SF_ROW(tag_, SCH_ENUM, json_, member_, flags_, SCH_IS(SCH_MEMBER(member_), int), .names = (names_))
 #define SF_BIT(tag_, json_, member_, mask_, flags_)                                                                    \
-	{                                                                                                              \
-		.tag = (tag_), .type = SCH_BIT, .flags = (flags_), .name = (json_),                                    \
-		.off = offsetof(struct T, member_), .mask = (mask_)                                                    \
-	}
-#define SF_SUB(tag_, type_, json_, member_, sub_, flags_)                                                              \
-	{                                                                                                              \
-		.tag = (tag_), .type = SCH_##type_, .flags = (flags_), .name = (json_),                                \
-		.off = offsetof(struct T, member_), .sub = (sub_)                                                      \
-	}
-#define SF_OBJ(tag_, json_, member_, sub_, flags_) SF_SUB(tag_, OBJ, json_, member_, sub_, flags_)
-#define SF_PTR(tag_, json_, member_, sub_, flags_) SF_SUB(tag_, PTR, json_, member_, sub_, flags_)
-#define SF_LIST(tag_, json_, member_, sub_, flags_) SF_SUB(tag_, LIST_OF, json_, member_, sub_, flags_)
+	SF_ROW(tag_, SCH_BIT, json_, member_, flags_, SCH_HOLDS_ENUM(SCH_MEMBER(member_)), .mask = (mask_))
+/* The member is a struct md_x, a pointer to one, or a list of them, and md_x_schema describes it. */
+#define SF_OBJ(tag_, json_, member_, struct_, flags_)                                                                  \
+	SF_SUB(tag_, OBJ, json_, member_, struct_, &struct_##_schema, flags_)
+#define SF_PTR(tag_, json_, member_, struct_, flags_)                                                                  \
+	SF_SUB(tag_, PTR, json_, member_, struct_, &struct_##_schema, flags_)
+#define SF_LIST(tag_, json_, member_, struct_, flags_)                                                                 \
+	SF_SUB(tag_, LIST_OF, json_, member_, struct_, &struct_##_schema, flags_)
+/* This takes a schema of another name, for a struct that has several. */
+#define SF_SUB(tag_, type_, json_, member_, struct_, sub_, flags_)                                                     \
+	SF_ROW(tag_, SCH_##type_, json_, member_, flags_, SCH_HOLDS_##type_(SCH_MEMBER(member_), struct struct_),      \
+	       .sub = (sub_))
+
+#define SF_ROW(tag_, type_, json_, member_, flags_, fits_, ...)                                                        \
+	{ .tag = (tag_), .type = (type_), .flags = (flags_), .name = (json_), .off = SCH_OFFSET(member_, fits_), __VA_ARGS__ }
+#define SCH_OFFSET(member_, fits_)                                                                                     \
+	(offsetof(struct T, member_) + 0 * sizeof(struct {                                                             \
+		static_assert(fits_, "the type in this row is not the type of the member " #member_);                  \
+		char unused;                                                                                           \
+	}))
+#define SCH_MEMBER(member_) (((struct T *)nullptr)->member_)
+#define SCH_IS(m, type) _Generic(&(m), typeof(type) *: true, default: false)
+
+#define SCH_HOLDS_BOOL(m) SCH_IS(m, bool)
+#define SCH_HOLDS_U8(m) SCH_IS(m, uint8_t)
+#define SCH_HOLDS_U16(m) SCH_IS(m, uint16_t)
+#define SCH_HOLDS_U32(m) SCH_IS(m, uint32_t)
+#define SCH_HOLDS_U64(m) SCH_IS(m, uint64_t)
+#define SCH_HOLDS_I64(m) SCH_IS(m, int64_t)
+#define SCH_HOLDS_F64(m) SCH_IS(m, double)
+#define SCH_HOLDS_TIME(m) SCH_IS(m, int64_t)
+#define SCH_HOLDS_OPT_I64(m) SCH_IS(m, struct opt_i64)
+#define SCH_HOLDS_OPT_U64(m) SCH_IS(m, struct opt_u64)
+#define SCH_HOLDS_OPT_BOOL(m) SCH_IS(m, struct opt_bool)
+#define SCH_HOLDS_STR(m) SCH_IS(m, char *)
+#define SCH_HOLDS_ID(m) (sizeof(m) == sizeof(char[26]) && alignof(typeof(m)) == 1)
+#define SCH_HOLDS_BYTES(m) SCH_IS(m, struct bytes)
+#define SCH_HOLDS_STRS(m) SCH_IS(m, struct str_list)
+#define SCH_HOLDS_MAP(m) SCH_IS(m, struct str_map)
+#define SCH_HOLDS_OBJ(m, type) SCH_IS(m, type)
+#define SCH_HOLDS_PTR(m, type) SCH_IS(m, type *)
+#define SCH_HOLDS_LIST_OF(m, type) (SCH_IS((m).v, type *) && SCH_IS((m).n, size_t) && sizeof(m) == sizeof(struct str_list))
+/* An enum is compatible with its underlying type. Unlike that type, it is not compatible with another enum. */
+enum sch_any_int : int { SCH_ANY_INT };
+enum sch_any_unsigned : unsigned { SCH_ANY_UNSIGNED };
+#define SCH_HOLDS_ENUM(m)                                                                                              \
+	((SCH_IS(m, int) && !SCH_IS(m, enum sch_any_int)) || (SCH_IS(m, unsigned) && !SCH_IS(m, enum sch_any_unsigned)))
+
 /* These define the schema of struct T from its fields. The first names it T_schema. */
 #define SCHEMA(...) SCHEMA_AS(SCH_NAME(T), __VA_ARGS__)
 #define SCHEMA_AS(var_, ...)                                                                                           \

@@ -22,8 +22,8 @@ static SCHEMA(SF(1, STR, "From", from, 0),
 #undef T
 #define T doctor_news
 SCHEMA(SF(1, BOOL, "Done", done, 0),
-       SF_LIST(2, "Results", results, &doctor_result_schema, 0),
-       SF_LIST(3, "Drops", drops, &doctor_drop_schema, 0));
+       SF_LIST(2, "Results", results, doctor_result, 0),
+       SF_LIST(3, "Drops", drops, doctor_drop, 0));
 #undef T
 
 void doctor_order_format(const struct doctor_order *o, struct buf *out)

@@ -45,8 +45,7 @@ static SCHEMA(SF(1, STR, "id", id, 0),
               SF(9, STR, "spareOf", spare_of, 0));
 #undef T
 #define T layer_record
-static SCHEMA_AS(layer_schema,
-                 SF(1, STR, "hash", hash, 0),
+static SCHEMA(SF(1, STR, "hash", hash, 0),
                  SF(2, U32, "number", number, 0),
                  SF(3, I64, "size", size, 0),
                  SF(4, STR, "blob", blob, 0),
@@ -54,8 +53,8 @@ static SCHEMA_AS(layer_schema,
 #undef T
 #define T index_file
 static SCHEMA_AS(index_schema,
-                 SF_LIST(1, "images", images, &record_schema, 0),
-                 SF_LIST(2, "layers", layers, &layer_schema, 0));
+                 SF_LIST(1, "images", images, record, 0),
+                 SF_LIST(2, "layers", layers, layer_record, 0));
 #undef T
 
 char *image_dir(const struct images *im, const char *id)

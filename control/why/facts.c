@@ -9,23 +9,20 @@
 #define ALL_MAX 16384 /* Each list of the facts holds so many entries, of all nodes together. */
 
 #define T why_socket
-static SCHEMA_AS(socket_schema,
-                 SF_ENUM(1, "Protocol", protocol, &md_protocol_names, 0),
+static SCHEMA(SF_ENUM(1, "Protocol", protocol, &md_protocol_names, 0),
                  SF(2, STR, "Addr", addr, 0),
                  SF(3, U16, "Port", port, 0),
                  SF(4, BOOL, "V6Only", v6only, 0));
 #undef T
 
 #define T why_queue
-static SCHEMA_AS(queue_schema,
-                 SF(1, U64, "BitsPerSecond", bits_per_s, 0),
+static SCHEMA(SF(1, U64, "BitsPerSecond", bits_per_s, 0),
                  SF(2, U64, "Bytes", bytes, 0),
                  SF(3, U64, "Drops", drops, 0));
 #undef T
 
 #define T why_error
-static SCHEMA_AS(error_schema,
-                 SF(1, STR, "Text", text, 0),
+static SCHEMA(SF(1, STR, "Text", text, 0),
                  SF(2, STR, "Place", place, 0),
                  SF(3, U32, "Count", count, 0),
                  SF(4, I64, "First", first_ns, 0),
@@ -36,7 +33,7 @@ static SCHEMA_AS(error_schema,
 #undef T
 
 #define T why_disk
-static SCHEMA_AS(disk_schema, SF(1, STR, "Target", target, 0), SF(2, STR, "Room", room, 0), SF(3, BOOL, "Full", full, 0));
+static SCHEMA(SF(1, STR, "Target", target, 0), SF(2, STR, "Room", room, 0), SF(3, BOOL, "Full", full, 0));
 #undef T
 
 #define T why_task
@@ -54,15 +51,15 @@ SCHEMA(SF(1, ID, "ID", id, 0),
        SF(12, I64, "CheckCode", check_code, 0),
        SF(13, STR, "CheckOutput", check_output, 0),
        SF(14, BOOL, "SocketsKnown", sockets_known, 0),
-       SF_LIST(15, "Sockets", sockets, &socket_schema, 0),
+       SF_LIST(15, "Sockets", sockets, why_socket, 0),
        SF(16, STR, "LogTrouble", log_trouble, 0),
        SF(17, BOOL, "Ended", ended, 0),
-       SF_PTR(18, "QueueIn", queue_in, &queue_schema, 0),
-       SF_PTR(19, "QueueOut", queue_out, &queue_schema, 0),
+       SF_PTR(18, "QueueIn", queue_in, why_queue, 0),
+       SF_PTR(19, "QueueOut", queue_out, why_queue, 0),
        SF(20, STR, "Blocked", blocked, 0),
        SF(21, STR, "Unblock", unblock, 0),
        SF(22, STR, "Uncounted", uncounted, 0),
-       SF_LIST(23, "Errors", errors, &error_schema, 0),
+       SF_LIST(23, "Errors", errors, why_error, 0),
        SF(24, STRS, "Filled", filled, 0),
        SF(25, STRS, "Bare", bare, 0),
        SF(26, STR, "Program", program, 0),
@@ -73,16 +70,15 @@ SCHEMA(SF(1, ID, "ID", id, 0),
        SF(31, I64, "StalledAge", stalled_ns, 0),
        SF(32, I64, "Answered", answered_ns, 0),
        SF(33, BOOL, "StartFailed", start_failed, 0),
-       SF_LIST(34, "Disks", disks, &disk_schema, 0));
+       SF_LIST(34, "Disks", disks, why_disk, 0));
 #undef T
 
 #define T why_name
-static SCHEMA_AS(name_schema, SF(1, ID, "Task", task, 0), SF(2, STR, "Name", name, 0), SF(3, I64, "Age", age_ns, 0));
+static SCHEMA(SF(1, ID, "Task", task, 0), SF(2, STR, "Name", name, 0), SF(3, I64, "Age", age_ns, 0));
 #undef T
 
 #define T why_drop
-static SCHEMA_AS(drop_schema,
-                 SF(1, STR, "Reason", reason, 0),
+static SCHEMA(SF(1, STR, "Reason", reason, 0),
                  SF(2, STR, "Text", text, 0),
                  SF(3, STR, "From", from, 0),
                  SF(4, STR, "FromName", from_name, 0),
@@ -95,8 +91,7 @@ static SCHEMA_AS(drop_schema,
 #undef T
 
 #define T why_requests
-static SCHEMA_AS(requests_schema,
-                 SF(1, ID, "Service", service, 0),
+static SCHEMA(SF(1, ID, "Service", service, 0),
                  SF(2, STR, "Name", name, 0),
                  SF(3, U32, "Failures", failures, 0),
                  SF(4, U32, "Code", code, 0),
@@ -114,29 +109,28 @@ static SCHEMA_AS(requests_schema,
 #undef T
 
 #define T why_share
-static SCHEMA_AS(share_schema, SF(1, ID, "Task", task, 0), SF(2, U32, "Percent", percent, 0), SF(3, BOOL, "Slow", slow, 0));
+static SCHEMA(SF(1, ID, "Task", task, 0), SF(2, U32, "Percent", percent, 0), SF(3, BOOL, "Slow", slow, 0));
 #undef T
 
 #define T why_clients
-static SCHEMA_AS(clients_schema,
-                 SF(1, ID, "Service", service, 0),
+static SCHEMA(SF(1, ID, "Service", service, 0),
                  SF(2, I64, "Served", served_ns, 0),
                  SF(3, I64, "Refused", refused_ns, 0),
                  SF(4, I64, "ThirdRefused", third_refused_ns, 0));
 #undef T
 
 #define T why_record
-SCHEMA(SF_PTR(1, "Task", task, &why_task_schema, 0),
-       SF_LIST(2, "Names", names, &name_schema, 0),
-       SF_LIST(3, "Drops", drops, &drop_schema, 0),
+SCHEMA(SF_PTR(1, "Task", task, why_task, 0),
+       SF_LIST(2, "Names", names, why_name, 0),
+       SF_LIST(3, "Drops", drops, why_drop, 0),
        SF(4, STRS, "Silent", silent, 0),
-       SF_LIST(5, "Totals", totals, &drop_schema, 0),
-       SF_PTR(6, "Outcomes", outcomes, &task_outcomes_schema, 0),
-       SF_LIST(7, "Requests", requests, &requests_schema, 0),
-       SF_LIST(8, "Shares", shares, &share_schema, 0),
-       SF_LIST(9, "Faults", faults, &node_finding_schema, 0),
-       SF_PTR(10, "Lookups", lookups, &service_lookups_schema, 0),
-       SF_LIST(11, "Clients", clients, &clients_schema, 0),
+       SF_LIST(5, "Totals", totals, why_drop, 0),
+       SF_PTR(6, "Outcomes", outcomes, task_outcomes, 0),
+       SF_LIST(7, "Requests", requests, why_requests, 0),
+       SF_LIST(8, "Shares", shares, why_share, 0),
+       SF_SUB(9, LIST_OF, "Faults", faults, finding, &node_finding_schema, 0),
+       SF_PTR(10, "Lookups", lookups, service_lookups, 0),
+       SF_LIST(11, "Clients", clients, why_clients, 0),
        SF(12, STRS, "History", history, 0));
 #undef T
 
@@ -198,7 +192,7 @@ static void add_lookups(struct why_facts *f, const char *node, struct service_lo
 
 static void copy_drop(struct why_drop *d, const char *node, const struct why_drop *from)
 {
-	sch_copy(&drop_schema, d, from);
+	sch_copy(&why_drop_schema, d, from);
 	char **texts[] = { &d->reason,  &d->text,   &d->from,    &d->from_name, &d->to,
 		           &d->to_name, &d->target, &d->network, &d->to_host };
 	for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
@@ -218,11 +212,11 @@ int why_facts_add(struct why_facts *f, const struct map *tasks, const char *node
 
 	for (size_t i = 0; i < r.names.n && i < WHY_NAMES_MAX && f->names.n < ALL_MAX; i++)
 		if (r.names.v[i].name)
-			sch_copy(&name_schema, LIST_ADD(&f->names), &r.names.v[i]);
+			sch_copy(&why_name_schema, LIST_ADD(&f->names), &r.names.v[i]);
 
 	for (size_t i = 0; i < r.requests.n && i < WHY_REQUESTS_MAX && f->requests.n < ALL_MAX; i++)
 		if (r.requests.v[i].name)
-			sch_copy(&requests_schema, LIST_ADD(&f->requests), &r.requests.v[i]);
+			sch_copy(&why_requests_schema, LIST_ADD(&f->requests), &r.requests.v[i]);
 	for (size_t i = 0; i < r.shares.n && i < WHY_REQUESTS_MAX && f->shares.n < ALL_MAX; i++)
 		*LIST_ADD(&f->shares) = r.shares.v[i];
 
@@ -275,10 +269,10 @@ void why_facts_fini(struct why_facts *f)
 	map_fini(&f->tasks);
 	map_fini_with(&f->errors, free);
 
-	sch_list_clear(&name_schema, &f->names);
-	sch_list_clear(&drop_schema, &f->drops);
-	sch_list_clear(&drop_schema, &f->totals);
-	sch_list_clear(&requests_schema, &f->requests);
+	sch_list_clear(&why_name_schema, &f->names);
+	sch_list_clear(&why_drop_schema, &f->drops);
+	sch_list_clear(&why_drop_schema, &f->totals);
+	sch_list_clear(&why_requests_schema, &f->requests);
 
 	LIST_EACH(&f->outcomes, struct why_outcomes, o)
 		sch_clear(&task_outcomes_schema, &o->of);

@@ -10,6 +10,7 @@
 #include "base/core/map.h"
 #include "control/findings/finding.h"
 #include "control/model/objects/common.h"
+#include "control/model/objects/endpoint.h"
 #include "dataplane/state/outcomes.h"
 
 /*

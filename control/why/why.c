@@ -25,13 +25,13 @@ SCHEMA(SF_ENUM(1, "Kind", kind, &why_kind_names, SCH_ALWAYS),
        SF(3, STR, "ID", id, SCH_ALWAYS),
        SF(4, BOOL, "Well", well, SCH_ALWAYS),
        SF(5, STR, "Summary", summary, SCH_ALWAYS),
-       SF_LIST(6, "Findings", findings, &why_finding_schema, SCH_ALWAYS),
+       SF_SUB(6, LIST_OF, "Findings", findings, finding, &why_finding_schema, SCH_ALWAYS),
        SF(7, STRS, "Traffic", traffic, SCH_ALWAYS),
        SF(8, STRS, "Checked", checked, SCH_ALWAYS),
        SF(9, STRS, "Untried", untried, SCH_ALWAYS),
        SF(10, STRS, "Unknown", unknown, SCH_ALWAYS),
        SF(11, STRS, "undecided", undecided, SCH_INTERNAL),
-       SF_LIST(12, "successes", successes, &why_success_schema, SCH_INTERNAL));
+       SF_LIST(12, "successes", successes, why_success, SCH_INTERNAL));
 #undef T
 
 static bool is_about_a_call(const struct finding *f)

@@ -29,29 +29,29 @@ static SCHEMA(SF(1, TIME, "First", first, SCH_ALWAYS),
 #undef T
 
 #define T refusal_row
-static SCHEMA(SF_OBJ(1, "What", what, &refusal_schema, 0), SF_LIST(2, "Spans", spans, &refusal_span_schema, 0));
+static SCHEMA(SF_OBJ(1, "What", what, refusal, 0), SF_LIST(2, "Spans", spans, refusal_span, 0));
 #undef T
 
 #define T refusal_caller
-static SCHEMA(SF_OBJ(1, "Who", who, &refusal_schema, 0),
-              SF_LIST(2, "Rows", rows, &refusal_row_schema, 0),
-              SF_LIST(3, "LeftOut", left_out, &refusal_span_schema, 0));
+static SCHEMA(SF_OBJ(1, "Who", who, refusal, 0),
+              SF_LIST(2, "Rows", rows, refusal_row, 0),
+              SF_LIST(3, "LeftOut", left_out, refusal_span, 0));
 #undef T
 
 #define T refusals
-SCHEMA(SF_LIST(1, "Callers", callers, &refusal_caller_schema, 0),
-       SF_LIST(2, "LeftOut", left_out, &refusal_span_schema, 0));
+SCHEMA(SF_LIST(1, "Callers", callers, refusal_caller, 0),
+       SF_LIST(2, "LeftOut", left_out, refusal_span, 0));
 #undef T
 
 #define T refusal_sum
-static SCHEMA(SF_OBJ(1, "What", what, &refusal_schema, SCH_INLINE),
-              SF_OBJ(2, "Span", span, &refusal_span_schema, SCH_INLINE));
+static SCHEMA(SF_OBJ(1, "What", what, refusal, SCH_INLINE),
+              SF_OBJ(2, "Span", span, refusal_span, SCH_INLINE));
 #undef T
 
 #define T refusals_window
 SCHEMA(SF(1, TIME, "KeptSince", kept_since, SCH_ALWAYS),
-       SF_LIST(2, "Refusals", refusals, &refusal_sum_schema, SCH_ALWAYS),
-       SF_LIST(3, "LeftOut", left_out, &refusal_sum_schema, SCH_ALWAYS));
+       SF_LIST(2, "Refusals", refusals, refusal_sum, SCH_ALWAYS),
+       SF_LIST(3, "LeftOut", left_out, refusal_sum, SCH_ALWAYS));
 #undef T
 
 /* Closes the gap of an element, which owns nothing any more. */

@@ -28,15 +28,15 @@ static SCHEMA(SF(1, ID, "TaskID", task, 0),
               SF(5, BOOL, "Local", local, SCH_ALWAYS),
               SF_ENUM(6, "State", state, &dp_backend_state_names, SCH_ALWAYS),
               SF(8, U32, "Weight", weight, 0),
-              SF_LIST(9, "Ejected", ejected, &dp_port_state_schema, 0),
-              SF_OBJ(7, "Counters", counters, &dp_counters_schema, SCH_INLINE));
+              SF_LIST(9, "Ejected", ejected, dp_port_state, 0),
+              SF_OBJ(7, "Counters", counters, dp_counters, SCH_INLINE));
 #undef T
 #define T dp_service_stats
 static SCHEMA(SF(1, ID, "ID", id, 0),
               SF(2, STR, "Name", name, 0),
               SF(3, STR, "Network", network, 0),
               SF(4, U64, "Refused", refused, SCH_ALWAYS),
-              SF_LIST(5, "Backends", backends, &dp_backend_stats_schema, SCH_ALWAYS));
+              SF_LIST(5, "Backends", backends, dp_backend_stats, SCH_ALWAYS));
 #undef T
 #define T dp_count
 static SCHEMA(SF(1, STR, "ID", id, 0), SF(2, STR, "Text", text, 0), SF(3, U64, "Count", n, SCH_ALWAYS));
@@ -52,7 +52,7 @@ static SCHEMA(SF(1, STR, "Name", name, 0), SF(2, STR, "Service", service, 0));
 #undef T
 #define T dp_port_stats
 static SCHEMA(SF(1, U32, "Port", port, SCH_ALWAYS),
-              SF_ENUM(2, "Protocol", protocol, &dp_protocol_names, SCH_ALWAYS),
+              SF_NAMED(2, "Protocol", protocol, &dp_protocol_names, SCH_ALWAYS),
               SF(3, U64, "Serving", serving, SCH_ALWAYS),
               SF(4, BOOL, "Open", open, SCH_ALWAYS));
 #undef T
@@ -73,14 +73,14 @@ SCHEMA(SF(1, TIME, "Time", time, SCH_ALWAYS),
        SF(7, U64, "Operations", ops, SCH_ALWAYS),
        SF(8, U64, "Failures", failures, SCH_ALWAYS),
        SF(15, U64, "SocketsClosed", sockets_closed, SCH_ALWAYS),
-       SF_LIST(9, "Services", services, &dp_service_stats_schema, SCH_ALWAYS),
-       SF_LIST(10, "Drops", drops, &dp_count_schema, SCH_ALWAYS),
-       SF_LIST(11, "Events", events, &dp_count_schema, SCH_ALWAYS),
-       SF_LIST(12, "DNS", dns, &dp_count_schema, SCH_ALWAYS),
-       SF_LIST(14, "Ports", ports, &dp_port_stats_schema, SCH_ALWAYS),
-       SF_LIST(13, "Tables", tables, &dp_table_stats_schema, SCH_ALWAYS),
-       SF_LIST(18, "NearlyFullTables", nearly_full, &dp_full_table_schema, 0),
-       SF_LIST(17, "Peers", peers, &dp_peer_stats_schema, 0));
+       SF_LIST(9, "Services", services, dp_service_stats, SCH_ALWAYS),
+       SF_LIST(10, "Drops", drops, dp_count, SCH_ALWAYS),
+       SF_LIST(11, "Events", events, dp_count, SCH_ALWAYS),
+       SF_LIST(12, "DNS", dns, dp_count, SCH_ALWAYS),
+       SF_LIST(14, "Ports", ports, dp_port_stats, SCH_ALWAYS),
+       SF_LIST(13, "Tables", tables, dp_table_stats, SCH_ALWAYS),
+       SF_LIST(18, "NearlyFullTables", nearly_full, dp_full_table, 0),
+       SF_LIST(17, "Peers", peers, dp_peer_stats, 0));
 #undef T
 
 /* ---- Prometheus ---------------------------------------------------------------------------------- */

@@ -33,7 +33,7 @@ SCHEMA(SF(1, TIME, "Time", time, SCH_ALWAYS),
        SF(27, STR, "ToHost", to_host, 0));
 #undef T
 #define T dp_events
-SCHEMA(SF_LIST(1, "Events", list, &dp_event_schema, SCH_ALWAYS));
+SCHEMA(SF_LIST(1, "Events", list, dp_event, SCH_ALWAYS));
 #undef T
 
 void dp_event_set_lost(struct dp_event *e, uint64_t n, const char *reason, const char *text)

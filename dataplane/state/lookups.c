@@ -21,7 +21,7 @@ SCHEMA(SF(1, STR, "ID", id, 0),
        SF(3, U64, "Found", found, 0),
        SF(4, U64, "Unknown", unknown, 0),
        SF(5, U64, "Failed", failed, 0),
-       SF_LIST(6, "Servers", servers, &name_server_schema, 0),
+       SF_LIST(6, "Servers", servers, name_server, 0),
        SF(7, U64, "FailedInRow", failed_in_row, 0),
        SF(8, I64, "FailingNs", failing_ns, 0),
        SF(9, I64, "FailedNs", failed_ns, 0),
@@ -31,8 +31,8 @@ SCHEMA(SF(1, STR, "ID", id, 0),
 #undef T
 
 #define T node_lookups
-SCHEMA(SF_LIST(1, "Servers", servers, &name_server_schema, 0),
-       SF_LIST(2, "Services", services, &service_lookups_schema, 0));
+SCHEMA(SF_LIST(1, "Servers", servers, name_server, 0),
+       SF_LIST(2, "Services", services, service_lookups, 0));
 #undef T
 
 bool name_server_is_silent(const struct name_server *s)

@@ -18,16 +18,14 @@ static const struct sch_enum peer_names = { peers, OUTCOME_PEER_MAX };
 static const struct sch_enum resource_names = { resources, OUTCOME_RESOURCE_MAX };
 
 #define T outcome_series
-static SCHEMA_AS(series_schema,
-                 SF(1, U64, "Count", count, 0),
+static SCHEMA(SF(1, U64, "Count", count, 0),
                  SF(2, U64, "First", first_ms, 0),
                  SF(3, U64, "Last", last_ms, 0),
                  SF(4, U64, "Gap", gap_ms, 0));
 #undef T
 
 #define T outcome_call
-static SCHEMA_AS(call_schema,
-                 SF(1, BOOL, "Inbound", inbound, SCH_ALWAYS),
+static SCHEMA(SF(1, BOOL, "Inbound", inbound, SCH_ALWAYS),
                  SF_ENUM(2, "Kind", kind, &peer_names, SCH_ALWAYS),
                  SF(3, STR, "Peer", peer, SCH_ALWAYS),
                  SF(4, U16, "Port", port, SCH_ALWAYS),
@@ -37,7 +35,7 @@ static SCHEMA_AS(call_schema,
                  SF(8, U64, "Aborted", n[OUTCOME_ABORTED], 0),
                  SF(9, U64, "Dropped", n[OUTCOME_DROPPED], 0),
                  SF(10, U64, "LastAnswer", answered_ms, 0),
-                 SF_OBJ(11, "Failures", failures, &series_schema, 0),
+                 SF_OBJ(11, "Failures", failures, outcome_series, 0),
                  SF_ENUM(12, "Failure", failure, &outcome_names, 0),
                  SF(13, STR, "Reason", reason, 0),
                  SF(14, STR, "Host", host, 0),
@@ -46,27 +44,24 @@ static SCHEMA_AS(call_schema,
 #undef T
 
 #define T outcome_port
-static SCHEMA_AS(port_schema,
-                 SF(1, U16, "Port", port, SCH_ALWAYS),
+static SCHEMA(SF(1, U16, "Port", port, SCH_ALWAYS),
                  SF(2, U64, "LastServed", served_ms, 0),
-                 SF_OBJ(3, "Unanswered", unanswered, &series_schema, 0),
+                 SF_OBJ(3, "Unanswered", unanswered, outcome_series, 0),
                  SF(4, I64, "Held", held, 0),
  SF(5, U64, "Usual", usual, 0));
 #undef T
 
 #define T outcome_name
-static SCHEMA_AS(name_schema,
-                 SF(1, STR, "Name", name, SCH_ALWAYS),
+static SCHEMA(SF(1, STR, "Name", name, SCH_ALWAYS),
                  SF(2, U64, "Count", count, SCH_ALWAYS),
                  SF(3, U64, "Last", last_ms, 0));
 #undef T
 
 #define T outcome_limit
-static SCHEMA_AS(limit_schema,
-                 SF_ENUM(1, "Resource", resource, &resource_names, SCH_ALWAYS),
+static SCHEMA(SF_ENUM(1, "Resource", resource, &resource_names, SCH_ALWAYS),
                  SF(2, U64, "Count", count, SCH_ALWAYS),
                  SF(3, U64, "Value", value, 0),
-                 SF_OBJ(4, "Reached", reached, &series_schema, 0));
+                 SF_OBJ(4, "Reached", reached, outcome_series, 0));
 #undef T
 
 #define T task_outcomes
@@ -75,15 +70,15 @@ SCHEMA(SF(1, ID, "TaskID", task, 0),
        SF(3, STR, "Service", service, 0),
        SF(4, U64, "Now", now_ms, SCH_ALWAYS),
        SF(5, U64, "Ended", ended_ms, 0),
-       SF_LIST(6, "Calls", calls, &call_schema, 0),
-       SF_LIST(7, "Names", names, &name_schema, 0),
-       SF_LIST(8, "Limits", limits, &limit_schema, 0),
-       SF_LIST(9, "Ports", ports, &port_schema, 0));
+       SF_LIST(6, "Calls", calls, outcome_call, 0),
+       SF_LIST(7, "Names", names, outcome_name, 0),
+       SF_LIST(8, "Limits", limits, outcome_limit, 0),
+       SF_LIST(9, "Ports", ports, outcome_port, 0));
 #undef T
 
 #define T node_outcomes
-SCHEMA(SF_LIST(1, "Outcomes", tasks, &task_outcomes_schema, SCH_ALWAYS), SF(2, STR, "OutcomesError", error, 0),
- SF_OBJ(3, "Lookups", lookups, &node_lookups_schema, 0));
+SCHEMA(SF_LIST(1, "Outcomes", tasks, task_outcomes, SCH_ALWAYS), SF(2, STR, "OutcomesError", error, 0),
+ SF_OBJ(3, "Lookups", lookups, node_lookups, 0));
 #undef T
 
 struct task_outcomes *outcomes_ensure(struct node_outcomes *all, const char *task)
@@ -163,7 +158,7 @@ static struct outcome_call *row_of(struct task_outcomes *t, const struct outcome
 		row = LIST_ADD(&t->calls);
 	if (!row)
 		return NULL;
-	sch_clear(&call_schema, row);
+	sch_clear(&outcome_call_schema, row);
 	*row = (struct outcome_call){ e->inbound, e->kind, xstrdup(peer), e->port, .requests = e->requests };
 	return row;
 }

@@ -74,7 +74,7 @@ SCHEMA(SF(1, ID, "task", task, 0),
        SF(30, BOOL, "unready", unready, 0),
        SF(20, BOOL, "suspected", suspected, 0),
        SF(21, STR, "addr6", addr6, 0),
-       SF_LIST(22, "ports", ports, &dp_port_state_schema, 0));
+       SF_LIST(22, "ports", ports, dp_port_state, 0));
 #undef T
 static const char *const proto_text[IPPROTO_SCTP + 1] = {
 	[0] = "", [IPPROTO_TCP] = "tcp", [IPPROTO_UDP] = "udp", [IPPROTO_SCTP] = "sctp"
@@ -83,7 +83,7 @@ const struct sch_enum dp_protocol_names = { proto_text, IPPROTO_SCTP + 1 };
 #define T dp_port
 static SCHEMA(SF(1, U32, "published", published, 0),
               SF(2, U32, "target", target, 0),
-              SF_ENUM(3, "protocol", protocol, &dp_protocol_names, 0),
+              SF_NAMED(3, "protocol", protocol, &dp_protocol_names, 0),
               SF(4, STRS, "addresses", addresses, 0));
 #undef T
 static const char *const local_text[] = { "off", "prefer", "require" };
@@ -111,25 +111,25 @@ SCHEMA(SF(1, ID, "id", id, 0),
        SF(3, STR, "name", name, 0),
        SF(4, STRS, "aliases", aliases, 0),
        SF(5, STR, "vip", vip, 0),
-       SF_LIST(6, "ports", ports, &dp_port_schema, 0),
+       SF_LIST(6, "ports", ports, dp_port, 0),
        SF(7, BOOL, "direct_return", direct_return, 0),
        SF(8, U32, "affinity_s", affinity_s, 0),
        SF_ENUM(9, "local", local, &dp_local_names, 0),
        SF(10, STRS, "sources", sources, 0),
        SF(11, STRS, "addresses", addresses, 0),
-       SF_LIST(12, "split", split, &dp_share_schema, 0),
+       SF_LIST(12, "split", split, dp_share, 0),
        SF_ENUM(13, "wake", wake, &dp_wake_names, 0),
        SF(14, U32, "measured", measured, 0),
        SF(15, BOOL, "encrypted", encrypted, 0),
        SF(16, U32, "ruled", policy, 0),
-       SF_LIST(17, "rules", rules, &dp_rule_schema, 0),
+       SF_LIST(17, "rules", rules, dp_rule, 0),
        SF(18, BOOL, "stopped", stopped, 0),
-       SF_LIST(19, "split_ranges", split_ranges, &dp_split_range_schema, 0),
+       SF_LIST(19, "split_ranges", split_ranges, dp_split_range, 0),
        SF(20, STRS, "near", near, 0),
        SF(21, STR, "stack", stack, 0),
        SF(24, BOOL, "stateful", stateful, 0),
        SF(25, U32, "direct", direct, 0),
-       SF_LIST(26, "names", names, &dp_name_rule_schema, 0),
+       SF_LIST(26, "names", names, dp_name_rule, 0),
        SF(27, STRS, "inside", inside, 0));
 #undef T
 #define T dp_member
@@ -182,21 +182,21 @@ SCHEMA(SF(1, ID, "id", id, 0),
 #define T dp_change
 SCHEMA(SF_ENUM(1, "kind", kind, &kind_names, 0),
        SF(2, BOOL, "del", del, 0),
-       SF_PTR(3, "node", node, &dp_node_schema, 0),
-       SF_PTR(4, "network", network, &dp_network_schema, 0),
-       SF_PTR(5, "service", service, &dp_service_schema, 0),
-       SF_PTR(6, "endpoint", endpoint, &dp_endpoint_schema, 0),
-       SF_PTR(7, "bans", bans, &dp_bans_schema, 0),
-       SF_PTR(8, "former", former, &dp_former_schema, 0),
-       SF_PTR(9, "address", address, &dp_address_schema, 0),
-       SF_PTR(10, "bandwidth", bandwidth, &dp_bandwidth_schema, 0),
-       SF_PTR(11, "member", member, &dp_member_schema, 0));
+       SF_PTR(3, "node", node, dp_node, 0),
+       SF_PTR(4, "network", network, dp_network, 0),
+       SF_PTR(5, "service", service, dp_service, 0),
+       SF_PTR(6, "endpoint", endpoint, dp_endpoint, 0),
+       SF_PTR(7, "bans", bans, dp_bans, 0),
+       SF_PTR(8, "former", former, dp_former, 0),
+       SF_PTR(9, "address", address, dp_address, 0),
+       SF_PTR(10, "bandwidth", bandwidth, dp_bandwidth, 0),
+       SF_PTR(11, "member", member, dp_member, 0));
 #undef T
 #define T dp_delta
 SCHEMA(SF(1, U64, "version", version, 0),
        SF(2, BOOL, "snapshot", snapshot, 0),
        SF(3, ID, "self", self, 0),
-       SF_LIST(4, "changes", changes, &dp_change_schema, 0));
+       SF_LIST(4, "changes", changes, dp_change, 0));
 #undef T
 
 void dp_mac_of(const struct ip_addr *ip, uint8_t mac[6])

@@ -19,8 +19,8 @@ struct order {
 	char *failure;
 };
 #define T order
-static SCHEMA(SF_OBJ(1, "net", net, &dp_delta_schema, 0),
-              SF_OBJ(2, "door", door, &door_delta_schema, 0),
+static SCHEMA(SF_OBJ(1, "net", net, dp_delta, 0),
+              SF_OBJ(2, "door", door, door_delta, 0),
               SF(3, STRS, "silent", silent, 0),
               SF(4, BOOL, "reloaded", reloaded, 0),
               SF(5, BOOL, "started", started, 0),

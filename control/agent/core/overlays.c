@@ -7,10 +7,10 @@
 #define FILE_MAX (64u << 20)
 
 #define T overlay
-static SCHEMA(SF_OBJ(1, "network", network, &md_network_schema, 0), SF(2, BOOL, "left", left, 0));
+static SCHEMA(SF_OBJ(1, "network", network, md_network, 0), SF(2, BOOL, "left", left, 0));
 #undef T
 #define T overlays
-static SCHEMA(SF_LIST(1, "all", all, &overlay_schema, 0));
+static SCHEMA(SF_LIST(1, "all", all, overlay, 0));
 #undef T
 
 void overlays_open(struct agent *a)

@@ -8,7 +8,7 @@
 #include "base/os/log.h"
 
 #define T task_rec
-SCHEMA(SF_OBJ(1, "task", task, &md_task_schema, 0),
+SCHEMA(SF_OBJ(1, "task", task, md_task, 0),
        SF(2, STR, "container_id", container_id, 0),
        SF(3, STR, "image_id", image_id, 0),
        SF(4, STR, "node_id", node_id, 0),
@@ -32,7 +32,7 @@ SCHEMA(SF_OBJ(1, "task", task, &md_task_schema, 0),
        SF(21, STRS, "volumes", volumes, 0),
        SF(22, STR, "node_addr", node_addr, 0),
        SF(24, STR, "local_addr", local_addr, 0),
-       SF_OBJ(25, "chosen", chosen, &md_endpoint_spec_schema, 0));
+       SF_OBJ(25, "chosen", chosen, md_endpoint_spec, 0));
 #undef T
 
 void atask_save(struct atask *t)

@@ -12,7 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "control/model/objects/common.h"
+#include "control/model/objects/task.h"
 
 enum tk_phase {
 	TK_NEW,

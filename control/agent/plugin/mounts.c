@@ -27,7 +27,7 @@ static SCHEMA(SF(1, STR, "id", id, 0),
               SF(8, BOOL, "unsure", unsure, 0));
 #undef T
 #define T stored
-static SCHEMA(SF_LIST(1, "mounts", mounts, &plugin_mount_schema, 0));
+static SCHEMA(SF_LIST(1, "mounts", mounts, plugin_mount, 0));
 #undef T
 
 /* ---- the file ---- */

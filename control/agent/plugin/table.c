@@ -10,12 +10,12 @@ struct stored {
 };
 
 #define T plugin_volume
-static SCHEMA(SF_OBJ(1, "volume", v, &agent_volume_schema, 0),
+static SCHEMA(SF_OBJ(1, "volume", v, agent_volume, 0),
               SF(2, BOOL, "global", global, 0),
               SF(3, BOOL, "created", created, 0));
 #undef T
 #define T stored
-static SCHEMA(SF_LIST(1, "volumes", volumes, &plugin_volume_schema, 0));
+static SCHEMA(SF_LIST(1, "volumes", volumes, plugin_volume, 0));
 #undef T
 
 static void volume_free(struct plugin_volume *v)

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/agent/core/callback.h"
-#include "control/model/objects/common.h"
+#include "control/model/objects/task.h"
 #include "base/os/clock.h"
 
 #define AGENT_PROBES 5

@@ -30,12 +30,12 @@ SCHEMA(SF(1, STR, "Name", name, 0),
        SF(4, MAP, "Options", options, 0),
        SF(5, TIME, "CreatedAt", created_at, 0),
        SF(6, STR, "Mountpoint", mountpoint, SCH_READONLY),
-       SF_OBJ(7, "stamp", stamp, &md_stamp_schema, SCH_INTERNAL),
+       SF_OBJ(7, "stamp", stamp, md_stamp, SCH_INTERNAL),
        SF(8, I64, "taken_at", taken_at, SCH_INTERNAL),
-       SF_OBJ(9, "pass", pass, &md_pass_schema, SCH_INTERNAL),
-       SF_LIST(10, "passes", passes, &md_pass_schema, SCH_INTERNAL),
+       SF_OBJ(9, "pass", pass, md_pass, SCH_INTERNAL),
+       SF_LIST(10, "passes", passes, md_pass, SCH_INTERNAL),
        SF(11, STR, "path", path, SCH_INTERNAL),
-       SF_OBJ(12, "proof", proof, &folder_proof_schema, SCH_INTERNAL),
+       SF_OBJ(12, "proof", proof, folder_proof, SCH_INTERNAL),
        SF(13, BOOL, "restored", restored, SCH_INTERNAL));
 #undef T
 

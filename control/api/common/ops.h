@@ -31,7 +31,7 @@ struct api_init_request {
 struct api_join_request {
 	char *listen_addr, *advertise_addr, *data_path_addr, *token;
 	struct str_list remote_addrs;
-	int availability;
+	enum md_availability availability;
 };
 #define API_LOCKED                                                                                                     \
 	"Swarm is encrypted and needs to be unlocked before it can be used. Please use \"docker swarm unlock\" to "    \

@@ -37,20 +37,18 @@ struct net_create {
 	char id[65];
 };
 #define T net_ipam_config
-static SCHEMA_AS(ipam_config_schema,
-                 SF(1, STR, "Subnet", subnet, 0),
+static SCHEMA(SF(1, STR, "Subnet", subnet, 0),
                  SF(2, STR, "IPRange", ip_range, 0),
                  SF(3, STR, "Gateway", gateway, 0),
                  SF(4, MAP, "AuxiliaryAddresses", aux, 0));
 #undef T
 #define T net_ipam
-static SCHEMA_AS(ipam_schema,
-                 SF(1, STR, "Driver", driver, 0),
+static SCHEMA(SF(1, STR, "Driver", driver, 0),
                  SF(2, MAP, "Options", options, 0),
-                 SF_LIST(3, "Config", config, &ipam_config_schema, 0));
+                 SF_LIST(3, "Config", config, net_ipam_config, 0));
 #undef T
 #define T net_config_from
-static SCHEMA_AS(config_from_schema, SF(1, STR, "Network", network, 0));
+static SCHEMA(SF(1, STR, "Network", network, 0));
 #undef T
 #define T net_create
 static SCHEMA(SF(1, STR, "Name", name, 0),
@@ -58,12 +56,12 @@ static SCHEMA(SF(1, STR, "Name", name, 0),
               SF(3, STR, "Driver", driver, 0),
               SF(4, STR, "Scope", scope, 0),
               SF(5, BOOL, "EnableIPv6", ipv6, 0),
-              SF_PTR(6, "IPAM", ipam, &ipam_schema, 0),
+              SF_PTR(6, "IPAM", ipam, net_ipam, 0),
               SF(7, BOOL, "Internal", internal, 0),
               SF(8, BOOL, "Attachable", attachable, 0),
               SF(9, BOOL, "Ingress", ingress, 0),
               SF(10, BOOL, "ConfigOnly", config_only, 0),
-              SF_PTR(11, "ConfigFrom", config_from, &config_from_schema, 0),
+              SF_PTR(11, "ConfigFrom", config_from, net_config_from, 0),
               SF(12, MAP, "Options", options, 0),
               SF(13, MAP, "Labels", labels, 0),
               SF(14, OPT_BOOL, "EnableIPv4", ipv4, 0));

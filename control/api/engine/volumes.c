@@ -167,7 +167,7 @@ struct volume_create {
 	struct cluster_volume *cluster; /* cluster volumes are refused */
 };
 #define T cluster_volume
-static SCHEMA_AS(cluster_schema, SF(1, STR, "Group", group, 0));
+static SCHEMA(SF(1, STR, "Group", group, 0));
 #undef T
 #define T volume_create
 static SCHEMA_AS(create_schema,
@@ -175,7 +175,7 @@ static SCHEMA_AS(create_schema,
                  SF(2, STR, "Driver", driver, 0),
                  SF(3, MAP, "DriverOpts", options, 0),
                  SF(4, MAP, "Labels", labels, 0),
-                 SF_PTR(5, "ClusterVolumeSpec", cluster, &cluster_schema, 0));
+                 SF_PTR(5, "ClusterVolumeSpec", cluster, cluster_volume, 0));
 #undef T
 
 static void on_created(void *arg, int code, const struct agent_volume *v, const struct mesh_err *err)

@@ -23,7 +23,7 @@ static SCHEMA_AS(init_schema,
                  SF(7, BOOL, "ForceNewCluster", force_new_cluster, 0),
                  SF(8, BOOL, "AutoLockManagers", autolock, 0),
                  SF_ENUM(9, "Availability", availability, &md_availability_names, 0),
-                 SF_OBJ(10, "Spec", spec, &md_cluster_spec_schema, 0),
+                 SF_OBJ(10, "Spec", spec, md_cluster_spec, 0),
                  SF(11, BOOL, "AcceptDataLoss", accept_data_loss, 0));
 #undef T
 #define T api_join_request

@@ -13,8 +13,8 @@
 
 #define T restore_report
 SCHEMA(SF(1, STR, "Backup", backup, 0),
-       SF_LIST(2, "Volumes", volumes, &md_restored_schema, 0),
-       SF_LIST(3, "Kept", kept, &md_backup_kept_schema, 0));
+       SF_LIST(2, "Volumes", volumes, md_restored, 0),
+       SF_LIST(3, "Kept", kept, md_backup_kept, 0));
 #undef T
 
 /* ---- its state ---- */

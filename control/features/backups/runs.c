@@ -29,7 +29,7 @@ SCHEMA(SF(1, BOOL, "Opened", opened, 0),
        SF(5, STRS, "Volumes", volumes, 0),
        SF(6, STRS, "Errors", errors, 0),
        SF(7, STRS, "Warnings", warnings, 0),
-       SF_LIST(8, "Kept", kept, &md_backup_kept_schema, 0));
+       SF_LIST(8, "Kept", kept, md_backup_kept, 0));
 #undef T
 
 /* ---- the schedule ---- */

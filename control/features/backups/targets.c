@@ -46,7 +46,7 @@ static SCHEMA(SF(1, STR, "Volume", volume, 0),
 #undef T
 
 #define T targets
-SCHEMA(SF_LIST(1, "Copies", copies, &target_schema, SCH_ALWAYS),
+SCHEMA(SF_LIST(1, "Copies", copies, target, SCH_ALWAYS),
        SF(2, BOOL, "Force", force, 0),
        SF(3, STRS, "Awaited", awaited, SCH_ALWAYS | SCH_READONLY),
        SF_ENUM(4, "OtherData", other, &other_names, 0));

@@ -41,10 +41,10 @@ SCHEMA(SF(1, OPT_U64, "RoundTripNanoseconds", figures[BENCH_ROUND_TRIP], 0),
 #undef T
 
 #define T bench_report
-SCHEMA(SF_OBJ(1, "Side", side, &bench_side_schema, 0), SF(2, U32, "Step", step, 0),
-       SF_OBJ(3, "Bare", paths[BENCH_BARE], &bench_path_schema, 0),
-       SF_OBJ(4, "Overlay", paths[BENCH_OVERLAY], &bench_path_schema, 0),
-       SF_OBJ(5, "VirtualIP", paths[BENCH_VIRTUAL_IP], &bench_path_schema, 0));
+SCHEMA(SF_OBJ(1, "Side", side, bench_side, 0), SF(2, U32, "Step", step, 0),
+       SF_OBJ(3, "Bare", paths[BENCH_BARE], bench_path, 0),
+       SF_OBJ(4, "Overlay", paths[BENCH_OVERLAY], bench_path, 0),
+       SF_OBJ(5, "VirtualIP", paths[BENCH_VIRTUAL_IP], bench_path, 0));
 #undef T
 
 #define T bench_cause
@@ -53,11 +53,11 @@ static SCHEMA(SF(1, STR, "Code", code, SCH_ALWAYS), SF(2, STR, "Text", text, SCH
 #undef T
 
 #define T bench_result
-SCHEMA(SF_OBJ(1, "From", from, &bench_side_schema, SCH_ALWAYS), SF_OBJ(2, "To", to, &bench_side_schema, SCH_ALWAYS),
-       SF(3, U32, "Port", port, SCH_ALWAYS), SF_OBJ(4, "Bare", paths[BENCH_BARE], &bench_path_schema, SCH_ALWAYS),
-       SF_OBJ(5, "Overlay", paths[BENCH_OVERLAY], &bench_path_schema, SCH_ALWAYS),
-       SF_OBJ(6, "VirtualIP", paths[BENCH_VIRTUAL_IP], &bench_path_schema, SCH_ALWAYS),
-       SF(7, BOOL, "Gap", gap, SCH_ALWAYS), SF_LIST(8, "Causes", causes, &bench_cause_schema, SCH_ALWAYS));
+SCHEMA(SF_OBJ(1, "From", from, bench_side, SCH_ALWAYS), SF_OBJ(2, "To", to, bench_side, SCH_ALWAYS),
+       SF(3, U32, "Port", port, SCH_ALWAYS), SF_OBJ(4, "Bare", paths[BENCH_BARE], bench_path, SCH_ALWAYS),
+       SF_OBJ(5, "Overlay", paths[BENCH_OVERLAY], bench_path, SCH_ALWAYS),
+       SF_OBJ(6, "VirtualIP", paths[BENCH_VIRTUAL_IP], bench_path, SCH_ALWAYS),
+       SF(7, BOOL, "Gap", gap, SCH_ALWAYS), SF_LIST(8, "Causes", causes, bench_cause, SCH_ALWAYS));
 #undef T
 
 static bool is_subnet(const char *text)

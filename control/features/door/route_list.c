@@ -23,8 +23,7 @@ static const char *const state_text[] = { "serving", "asleep", "no tasks", "no p
 static const struct sch_enum state_names = { state_text, ROUTE_STATE_MAX };
 
 #define T route_target
-static SCHEMA_AS(target_schema,
-                 SF(1, ID, "ServiceID", service, SCH_ALWAYS),
+static SCHEMA(SF(1, ID, "ServiceID", service, SCH_ALWAYS),
                  SF(2, STR, "Service", name, SCH_ALWAYS),
                  SF(3, U32, "Weight", weight, SCH_ALWAYS),
                  SF(4, U32, "Tasks", tasks, SCH_ALWAYS),
@@ -34,16 +33,14 @@ static SCHEMA_AS(target_schema,
                  SF(8, BOOL, "ByRule", by_rule, 0));
 #undef T
 #define T route_certificate
-static SCHEMA_AS(certificate_schema,
-                 SF_ENUM(1, "Source", source, &md_cert_source_names, SCH_ALWAYS),
+static SCHEMA(SF_ENUM(1, "Source", source, &md_cert_source_names, SCH_ALWAYS),
                  SF(2, BOOL, "StandsIn", stands_in, 0),
                  SF(3, TIME, "NotAfter", not_after, 0),
                  SF(4, TIME, "RenewAt", renew_at, 0),
                  SF(5, STR, "Error", error, 0));
 #undef T
 #define T route_row
-static SCHEMA_AS(row_schema,
-                 SF(1, STR, "Host", host, SCH_ALWAYS),
+static SCHEMA(SF(1, STR, "Host", host, SCH_ALWAYS),
                  SF(2, STR, "Path", path, SCH_ALWAYS),
                  SF(3, STR, "URL", url, SCH_ALWAYS),
                  SF(4, ID, "ServiceID", service, SCH_ALWAYS),
@@ -52,22 +49,21 @@ static SCHEMA_AS(row_schema,
                  SF_ENUM(7, "Protocol", protocol, &door_protocol_names, SCH_ALWAYS),
                  SF_ENUM(8, "State", state, &state_names, SCH_ALWAYS),
                  SF(9, STR, "Message", message, 0),
-                 SF_LIST(10, "Targets", targets, &target_schema, SCH_ALWAYS),
-                 SF_PTR(11, "Certificate", certificate, &certificate_schema, 0),
+                 SF_LIST(10, "Targets", targets, route_target, SCH_ALWAYS),
+                 SF_PTR(11, "Certificate", certificate, route_certificate, 0),
                  SF(20, STR, "Route", route, 0),
                  SF(21, STR, "Rules", rules, 0),
                  SF(22, STRS, "Options", options, 0),
-                 SF_PTR(23, "Login", login, &target_schema, 0));
+                 SF_PTR(23, "Login", login, route_target, 0));
 #undef T
 #define T route_problem
-static SCHEMA_AS(problem_schema,
-                 SF(1, ID, "NodeID", node, SCH_ALWAYS),
+static SCHEMA(SF(1, ID, "NodeID", node, SCH_ALWAYS),
                  SF(2, STR, "Hostname", hostname, SCH_ALWAYS),
                  SF(3, STR, "Text", text, SCH_ALWAYS));
 #undef T
 #define T route_list
-SCHEMA(SF_LIST(1, "Routes", routes, &row_schema, SCH_ALWAYS),
-       SF_LIST(2, "Problems", problems, &problem_schema, SCH_ALWAYS));
+SCHEMA(SF_LIST(1, "Routes", routes, route_row, SCH_ALWAYS),
+       SF_LIST(2, "Problems", problems, route_problem, SCH_ALWAYS));
 #undef T
 
 static bool serves_on_ingress(const struct store *s, const struct md_task *t)
@@ -260,7 +256,7 @@ static void put_host(const struct store *s, const struct route_row *common, cons
 			continue;
 
 		struct route_row *row = LIST_ADD(&out->routes);
-		sch_copy(&row_schema, row, common);
+		sch_copy(&route_row_schema, row, common);
 		row->host = xstrdup(host);
 		row->path = xstrdup(path);
 		row->url = xasprintf("%s://%s%s", scheme, host, path[1] ? path : "");
@@ -307,7 +303,7 @@ static void put_route(const struct store *s, const struct md_service *svc, const
 			route_older_rival(s, svc, all, h->hosts.v[i], &taken);
 		put_host(s, &common, all, h, h->hosts.v[i], taken, out);
 	}
-	sch_clear(&row_schema, &common);
+	sch_clear(&route_row_schema, &common);
 }
 
 static void put_service(const struct store *s, const struct md_service *svc, struct route_list *out)

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "control/features/door/objects.h"
+#include "control/model/routes/certificate.h"
 
 enum route_state : int {
 	ROUTE_SERVING,

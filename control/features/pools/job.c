@@ -10,11 +10,11 @@ const char *const pool_verb_names[POOL_VERB_MAX] = { "list", "create", "join", "
 #define T pool_result
 SCHEMA(SF(1, STR, "Error", error, 0),
        SF(2, BOOL, "Refused", refused, 0),
-       SF_LIST(3, "Machines", machines, &md_instance_schema, 0),
-       SF_PTR(4, "Template", template, &md_node_description_schema, 0),
+       SF_LIST(3, "Machines", machines, md_instance, 0),
+       SF_PTR(4, "Template", template, md_node_description, 0),
        SF(5, MAP, "Options", options, 0),
        SF(6, ID, "NodeID", node, 0),
-       SF_OBJ(7, "disk", disk, &wire_volumes_schema, SCH_INTERNAL));
+       SF_OBJ(7, "disk", disk, wire_volumes, SCH_INTERNAL));
 #undef T
 
 int pool_job_input(const struct store *s, const struct pool_job *job, struct buf *out, struct mesh_err *err)

@@ -16,7 +16,7 @@ SCHEMA(SF(1, STRS, "ExposedPorts", exposed, 0),
 #undef T
 
 #define T md_host_config
-SCHEMA(SF_OBJ(1, MD_RUN_CONFIG, config, &md_run_config_schema, 0),
+SCHEMA(SF_OBJ(1, MD_RUN_CONFIG, config, md_run_config, 0),
        SF(2, STRS, "Binds", binds, 0),
        SF(3, STRS, "SecurityOpt", security, 0),
        SF(4, MAP, "Tmpfs", tmpfs, 0),

@@ -10,7 +10,7 @@ _Static_assert(ARRAY_SIZE(state_texts) == MD_ADDRESS_STATE_MAX, "one text a stat
 const struct sch_enum md_address_state_names = { state_texts, ARRAY_SIZE(state_texts) };
 
 #define T md_address
-SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
+SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(2, STR, "Address", addr, SCH_ALWAYS | SCH_SINCE(MD_ADDRESS_LEVEL)),
        SF(3, BOOL, "Routed", routed, SCH_ALWAYS),
        SF(4, STRS, "Constraints", constraints, SCH_ALWAYS),

@@ -38,7 +38,7 @@ SCHEMA(SF(1, STR, "ID", id, SCH_ALWAYS),
 #undef T
 
 #define T md_machine
-SCHEMA(SF_OBJ(1, "Instance", instance, &md_instance_schema, SCH_ALWAYS),
+SCHEMA(SF_OBJ(1, "Instance", instance, md_instance, SCH_ALWAYS),
        SF(2, ID, "NodeID", node, 0),
        SF_ENUM(3, "State", state, &md_machine_state_names, SCH_ALWAYS),
        SF(4, TIME, "CreatedAt", created_at, 0),
@@ -50,11 +50,11 @@ SCHEMA(SF_OBJ(1, "Instance", instance, &md_instance_schema, SCH_ALWAYS),
 #undef T
 
 #define T md_pool
-SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
-       SF_OBJ(2, "Spec", spec, &md_pool_spec_schema, SCH_ALWAYS),
+SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
+       SF_OBJ(2, "Spec", spec, md_pool_spec, SCH_ALWAYS),
        SF(3, STR, "Tag", tag, SCH_ALWAYS),
-       SF_LIST(4, "Machines", machines, &md_machine_schema, SCH_ALWAYS),
-       SF_PTR(5, "Template", template, &md_node_description_schema, 0),
+       SF_LIST(4, "Machines", machines, md_machine, SCH_ALWAYS),
+       SF_PTR(5, "Template", template, md_node_description, 0),
        SF_ENUM(6, "Removal", removal, &removal_names, 0),
        SF(7, STR, "Message", message, SCH_ALWAYS),
        SF(8, STR, "ListError", list_error, SCH_ALWAYS),

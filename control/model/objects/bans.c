@@ -8,6 +8,6 @@ SCHEMA(SF(1, STR, "Address", address, SCH_ALWAYS), SF(2, TIME, "ExpiresAt", unti
 #undef T
 
 #define T md_bans
-SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
-       SF_LIST(2, "Bans", bans, &md_ban_schema, SCH_SINCE(MD_BANS_LEVEL)));
+SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
+       SF_LIST(2, "Bans", bans, md_ban, SCH_SINCE(MD_BANS_LEVEL)));
 #undef T

@@ -7,7 +7,7 @@ SCHEMA(SF(1, U64, "Index", index, 0));
 
 #define T md_meta
 SCHEMA(SF(1, ID, "ID", id, SCH_ALWAYS),
-       SF_OBJ(2, "Version", version, &md_version_schema, SCH_ALWAYS),
+       SF_OBJ(2, "Version", version, md_version, SCH_ALWAYS),
        SF(3, TIME, "CreatedAt", created_at, SCH_ALWAYS),
        SF(4, TIME, "UpdatedAt", updated_at, SCH_ALWAYS),
        SF(5, U64, "rev", rev, SCH_INTERNAL));
@@ -26,8 +26,8 @@ static SCHEMA(SF(1, STR, "Kind", kind, 0), SF(2, I64, "Value", value, 0));
 #undef T
 
 #define T md_generic
-SCHEMA(SF_PTR(1, "NamedResourceSpec", named, &md_named_resource_schema, 0),
-       SF_PTR(2, "DiscreteResourceSpec", discrete, &md_discrete_resource_schema, 0));
+SCHEMA(SF_PTR(1, "NamedResourceSpec", named, md_named_resource, 0),
+       SF_PTR(2, "DiscreteResourceSpec", discrete, md_discrete_resource, 0));
 #undef T
 
 #define T md_empty
@@ -41,7 +41,7 @@ SCHEMA(SF(1, STR, "Architecture", architecture, 0), SF(2, STR, "OS", os, 0));
 #define T md_resources
 SCHEMA(SF(1, I64, "NanoCPUs", nano_cpus, 0),
        SF(2, I64, "MemoryBytes", memory_bytes, 0),
-       SF_LIST(3, "GenericResources", generic, &md_generic_schema, 0));
+       SF_LIST(3, "GenericResources", generic, md_generic, 0));
 #undef T
 
 #define T md_tls_info

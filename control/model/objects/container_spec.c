@@ -18,7 +18,7 @@ static SCHEMA(SF(1, STR, "Propagation", propagation, 0),
 static SCHEMA(SF(1, BOOL, "NoCopy", no_copy, 0),
               SF(2, MAP, "Labels", labels, 0),
               SF(3, STR, "Subpath", subpath, 0),
-              SF_PTR(4, "DriverConfig", driver, &md_driver_schema, 0));
+              SF_PTR(4, "DriverConfig", driver, md_driver, 0));
 #undef T
 
 #define T md_tmpfs_options
@@ -31,9 +31,9 @@ SCHEMA(SF_ENUM(1, "Type", type, &md_mount_type_names, 0),
        SF(3, STR, "Target", target, 0),
        SF(4, BOOL, "ReadOnly", read_only, 0),
        SF(5, STR, "Consistency", consistency, 0),
-       SF_PTR(6, "BindOptions", bind, &md_bind_options_schema, 0),
-       SF_PTR(7, "VolumeOptions", volume, &md_volume_options_schema, 0),
-       SF_PTR(8, "TmpfsOptions", tmpfs, &md_tmpfs_options_schema, 0));
+       SF_PTR(6, "BindOptions", bind, md_bind_options, 0),
+       SF_PTR(7, "VolumeOptions", volume, md_volume_options, 0),
+       SF_PTR(8, "TmpfsOptions", tmpfs, md_tmpfs_options, 0));
 #undef T
 
 #define T md_credential_spec
@@ -57,10 +57,10 @@ static SCHEMA(SF(1, STR, "Mode", mode, 0));
 #undef T
 
 #define T md_privileges
-static SCHEMA(SF_PTR(1, "CredentialSpec", credential_spec, &md_credential_spec_schema, SCH_NULL),
-              SF_PTR(2, "SELinuxContext", selinux, &md_selinux_schema, SCH_NULL),
-              SF_PTR(3, "Seccomp", seccomp, &md_seccomp_schema, 0),
-              SF_PTR(4, "AppArmor", apparmor, &md_apparmor_schema, 0),
+static SCHEMA(SF_PTR(1, "CredentialSpec", credential_spec, md_credential_spec, SCH_NULL),
+              SF_PTR(2, "SELinuxContext", selinux, md_selinux, SCH_NULL),
+              SF_PTR(3, "Seccomp", seccomp, md_seccomp, 0),
+              SF_PTR(4, "AppArmor", apparmor, md_apparmor, 0),
               SF(5, BOOL, "NoNewPrivileges", no_new_privileges, 0));
 #undef T
 
@@ -87,14 +87,14 @@ static SCHEMA(SF(1, STR, "Name", name, 0),
 #undef T
 
 #define T md_secret_ref
-static SCHEMA(SF_PTR(1, "File", file, &md_file_target_schema, 0),
+static SCHEMA(SF_PTR(1, "File", file, md_file_target, 0),
               SF(2, ID, "SecretID", secret, 0),
               SF(3, STR, "SecretName", secret_name, 0));
 #undef T
 
 #define T md_config_ref
-static SCHEMA(SF_PTR(1, "File", file, &md_file_target_schema, 0),
-              SF_PTR(2, "Runtime", runtime, &md_empty_schema, 0),
+static SCHEMA(SF_PTR(1, "File", file, md_file_target, 0),
+              SF_PTR(2, "Runtime", runtime, md_empty, 0),
               SF(3, ID, "ConfigID", config, 0),
               SF(4, STR, "ConfigName", config_name, 0));
 #undef T
@@ -115,24 +115,24 @@ SCHEMA(SF(1, STR, "Image", image, SCH_ALWAYS),
        SF(7, STR, "Dir", dir, 0),
        SF(8, STR, "User", user, 0),
        SF(9, STRS, "Groups", groups, 0),
-       SF_PTR(10, "Privileges", privileges, &md_privileges_schema, 0),
+       SF_PTR(10, "Privileges", privileges, md_privileges, 0),
        SF(23, OPT_BOOL, "Init", init, 0),
        SF(11, STR, "StopSignal", stop_signal, 0),
        SF(12, BOOL, "TTY", tty, 0),
        SF(13, BOOL, "OpenStdin", open_stdin, 0),
        SF(14, BOOL, "ReadOnly", read_only, 0),
-       SF_LIST(15, "Mounts", mounts, &md_mount_schema, 0),
+       SF_LIST(15, "Mounts", mounts, md_mount, 0),
        SF(16, OPT_I64, "StopGracePeriod", stop_grace_period, 0),
-       SF_PTR(17, "Healthcheck", health, &md_health_schema, 0),
+       SF_PTR(17, "Healthcheck", health, md_health, 0),
        SF(18, STRS, "Hosts", hosts, 0),
-       SF_PTR(19, "DNSConfig", dns, &md_dns_config_schema, 0),
-       SF_LIST(20, "Secrets", secrets, &md_secret_ref_schema, 0),
-       SF_LIST(21, "Configs", configs, &md_config_ref_schema, 0),
+       SF_PTR(19, "DNSConfig", dns, md_dns_config, 0),
+       SF_LIST(20, "Secrets", secrets, md_secret_ref, 0),
+       SF_LIST(21, "Configs", configs, md_config_ref, 0),
        SF(22, STR, "Isolation", isolation, 0),
        SF(24, MAP, "Sysctls", sysctls, 0),
        SF(25, STRS, "CapabilityAdd", cap_add, 0),
        SF(26, STRS, "CapabilityDrop", cap_drop, 0),
-       SF_LIST(27, "Ulimits", ulimits, &md_ulimit_schema, 0),
+       SF_LIST(27, "Ulimits", ulimits, md_ulimit, 0),
        SF(28, I64, "OomScoreAdj", oom_score_adj, 0),
        SF(29, STR, "pull_auth", pull_auth, SCH_INTERNAL));
 #undef T

@@ -19,7 +19,7 @@ SCHEMA(SF(1, STR, "Name", name, 0),
 #undef T
 
 #define T md_endpoint_spec
-SCHEMA(SF_ENUM(1, "Mode", mode, &md_endpoint_mode_names, 0), SF_LIST(2, "Ports", ports, &md_port_schema, 0));
+SCHEMA(SF_ENUM(1, "Mode", mode, &md_endpoint_mode_names, 0), SF_LIST(2, "Ports", ports, md_port, 0));
 #undef T
 
 #define T md_vip
@@ -27,9 +27,9 @@ static SCHEMA(SF(1, ID, "NetworkID", network, 0), SF(2, STR, "Addr", addr, 0));
 #undef T
 
 #define T md_endpoint
-SCHEMA(SF_OBJ(1, "Spec", spec, &md_endpoint_spec_schema, SCH_ALWAYS),
-       SF_LIST(2, "Ports", ports, &md_port_schema, 0),
-       SF_LIST(3, "VirtualIPs", vips, &md_vip_schema, 0));
+SCHEMA(SF_OBJ(1, "Spec", spec, md_endpoint_spec, SCH_ALWAYS),
+       SF_LIST(2, "Ports", ports, md_port, 0),
+       SF_LIST(3, "VirtualIPs", vips, md_vip, 0));
 #undef T
 
 bool md_endpoint_has_ingress(const struct md_endpoint_spec *e)

@@ -6,11 +6,11 @@
 #include "control/model/objects/levels.h"
 
 #define T md_member
-SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
+SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(2, ID, "ServiceID", service, SCH_SINCE(MD_MEMBERS_LEVEL)),
        SF(3, U64, "Slot", slot, 0),
        SF(4, ID, "NodeID", node, 0),
-       SF_LIST(5, "Attachments", attachments, &md_attachment_schema, 0),
+       SF_LIST(5, "Attachments", attachments, md_attachment, 0),
        SF(6, ID, "Holder", holder, 0));
 #undef T
 

@@ -13,19 +13,19 @@ SCHEMA(SF(1, STR, "Subnet", subnet, 0),
 #undef T
 
 #define T md_ipam_options
-SCHEMA(SF_OBJ(1, "Driver", driver, &md_driver_schema, SCH_ALWAYS),
-       SF_LIST(2, "Configs", configs, &md_ipam_config_schema, 0));
+SCHEMA(SF_OBJ(1, "Driver", driver, md_driver, SCH_ALWAYS),
+       SF_LIST(2, "Configs", configs, md_ipam_config, 0));
 #undef T
 
 #define T md_network_spec
 SCHEMA(SF(1, STR, "Name", name, SCH_ALWAYS),
        SF(2, MAP, "Labels", labels, SCH_ALWAYS),
-       SF_OBJ(3, "DriverConfiguration", driver, &md_driver_schema, SCH_ALWAYS),
+       SF_OBJ(3, "DriverConfiguration", driver, md_driver, SCH_ALWAYS),
        SF(4, BOOL, "IPv6Enabled", ipv6_enabled, SCH_SINCE(3)),
        SF(5, BOOL, "Internal", internal, 0),
        SF(6, BOOL, "Attachable", attachable, 0),
        SF(7, BOOL, "Ingress", ingress, 0),
-       SF_PTR(8, "IPAMOptions", ipam, &md_ipam_options_schema, 0),
+       SF_PTR(8, "IPAMOptions", ipam, md_ipam_options, 0),
        SF(9, STR, "Scope", scope, 0),
        SF(10, BOOL, "ipv4_disabled", ipv4_disabled, SCH_INTERNAL | SCH_SINCE(4)),
        SF(11, BOOL, "config_only", config_only, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
@@ -33,11 +33,11 @@ SCHEMA(SF(1, STR, "Name", name, SCH_ALWAYS),
 #undef T
 
 #define T md_network
-SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
-       SF_OBJ(2, "Spec", spec, &md_network_spec_schema, SCH_ALWAYS),
+SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
+       SF_OBJ(2, "Spec", spec, md_network_spec, SCH_ALWAYS),
        SF(3, U32, "vni", vni, SCH_INTERNAL),
        /* 5 was used by an earlier version. */
-       SF_OBJ(4, "IPAMOptions", ipam, &md_ipam_options_schema, SCH_ALWAYS),
+       SF_OBJ(4, "IPAMOptions", ipam, md_ipam_options, SCH_ALWAYS),
        SF(6, STR, "filling", filling, SCH_INTERNAL | SCH_SINCE(3)));
 #undef T
 

@@ -21,7 +21,7 @@ static SCHEMA(SF(1, STR, "Type", type, 0), SF(2, STR, "Name", name, 0));
 #define T md_engine
 static SCHEMA(SF(1, STR, "EngineVersion", engine_version, 0),
               SF(2, MAP, "Labels", labels, 0),
-              SF_LIST(3, "Plugins", plugins, &md_plugin_schema, 0));
+              SF_LIST(3, "Plugins", plugins, md_plugin, 0));
 #undef T
 
 #define T md_host_port
@@ -44,14 +44,14 @@ SCHEMA(SF_ENUM(1, "State", state, &md_disk_state_names, SCH_ALWAYS), SF(2, STR, 
 
 #define T md_node_description
 SCHEMA(SF(1, STR, "Hostname", hostname, 0),
-       SF_OBJ(2, "Platform", platform, &md_platform_schema, SCH_ALWAYS),
-       SF_OBJ(3, "Resources", resources, &md_resources_schema, SCH_ALWAYS),
-       SF_OBJ(4, "Engine", engine, &md_engine_schema, SCH_ALWAYS),
-       SF_OBJ(5, "TLSInfo", tls, &md_tls_info_schema, SCH_ALWAYS),
+       SF_OBJ(2, "Platform", platform, md_platform, SCH_ALWAYS),
+       SF_OBJ(3, "Resources", resources, md_resources, SCH_ALWAYS),
+       SF_OBJ(4, "Engine", engine, md_engine, SCH_ALWAYS),
+       SF_OBJ(5, "TLSInfo", tls, md_tls_info, SCH_ALWAYS),
        SF(6, STR, "data_plane", data_plane, SCH_INTERNAL),
        SF(7, STR, "data_path_addr", data_path_addr, SCH_INTERNAL),
        SF(8, STRS, "host_addrs", host_addrs, SCH_INTERNAL),
-       SF_LIST(9, "host_ports", host_ports, &md_host_port_schema, SCH_INTERNAL),
+       SF_LIST(9, "host_ports", host_ports, md_host_port, SCH_INTERNAL),
        SF(10, STRS, "underlay", underlay, SCH_INTERNAL),
        SF(11, BOOL, "ShutDown", leaving, 0),
        SF(12, U32, "level", level, SCH_INTERNAL),
@@ -63,14 +63,14 @@ SCHEMA(SF(1, STR, "Hostname", hostname, 0),
        SF(18, TIME, "key_made", key_made, SCH_INTERNAL),
        SF(19, TIME, "key_since", key_since, SCH_INTERNAL),
        SF(20, BYTES, "hello_key", hello_key, SCH_INTERNAL),
-       SF_LIST(21, "Paths", paths, &md_path_schema, 0),
-       SF_PTR(22, "Disk", disk, &md_disk_schema, SCH_SINCE(6)),
+       SF_LIST(21, "Paths", paths, md_path, 0),
+       SF_PTR(22, "Disk", disk, md_disk, SCH_SINCE(6)),
        SF(23, U64, "disk_free", disk_free, SCH_INTERNAL | SCH_SINCE(6)),
-       SF_LIST(24, "addresses", addresses, &dp_address_status_schema, SCH_INTERNAL | SCH_SINCE(8)),
+       SF_LIST(24, "addresses", addresses, dp_address_status, SCH_INTERNAL | SCH_SINCE(8)),
        SF(25, MAP, "address_errors", address_errors, SCH_INTERNAL | SCH_SINCE(8)),
        SF(26, STR, "proxy_problem", proxy_problem, SCH_INTERNAL | SCH_SINCE(8)),
        SF(30, STRS, "links", links, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
-       SF_LIST(31, "network_configs", network_configs, &md_network_spec_schema,
+       SF_LIST(31, "network_configs", network_configs, md_network_spec,
                SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
        SF(32, STR, "bulk_tcp", bulk_tcp, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
        SF(33, STR, "fast_path", fast_path, SCH_INTERNAL), /* it needs no level: each session reports it again */
@@ -133,24 +133,24 @@ SCHEMA(SF_ENUM(1, "State", state, &md_reboot_state_names, SCH_ALWAYS),
        SF(5, BOOL, "ByWindow", by_window, 0),
        SF(6, STR, "boot", boot, SCH_INTERNAL),
        SF(7, MAP, "serving", old_counts, SCH_INTERNAL),
-       SF_LIST(9, "counts", counts, &md_reboot_count_schema, SCH_INTERNAL | SCH_SINCE(MD_GATE_LEVEL)),
+       SF_LIST(9, "counts", counts, md_reboot_count, SCH_INTERNAL | SCH_SINCE(MD_GATE_LEVEL)),
        SF(8, STR, "Missed", missed, SCH_SINCE(MD_NOTICES_LEVEL)));
 #undef T
 
 #define T md_node
-SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
-       SF_OBJ(2, "Spec", spec, &md_node_spec_schema, SCH_ALWAYS),
-       SF_OBJ(3, "Description", description, &md_node_description_schema, SCH_ALWAYS),
-       SF_OBJ(4, "Status", status, &md_node_status_schema, SCH_ALWAYS),
-       SF_PTR(5, "ManagerStatus", manager, &md_manager_status_schema, 0),
+SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
+       SF_OBJ(2, "Spec", spec, md_node_spec, SCH_ALWAYS),
+       SF_OBJ(3, "Description", description, md_node_description, SCH_ALWAYS),
+       SF_OBJ(4, "Status", status, md_node_status, SCH_ALWAYS),
+       SF_PTR(5, "ManagerStatus", manager, md_manager_status, 0),
        SF(6, I64, "demoted", demoted, SCH_INTERNAL),
        SF(7, BOOL, "volumes_known", volumes_known, SCH_INTERNAL | SCH_SINCE(6)),
        SF(8, ID, "proxy_network", proxy_network, SCH_INTERNAL | SCH_SINCE(8)),
        SF(9, STR, "proxy_addr", proxy_addr, SCH_INTERNAL | SCH_SINCE(8)),
        SF(10, BOOL, "lost_manager", lost_manager, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF_OBJ(13, "fence", fence, &md_fence_schema, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
-       SF_LIST(50, "folders", folders, &md_folder_schema, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)),
-       SF_PTR(14, "Reboot", reboot, &md_reboot_schema, SCH_SINCE(MD_REBOOT_LEVEL)),
+       SF_OBJ(13, "fence", fence, md_fence, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
+       SF_LIST(50, "folders", folders, md_folder, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)),
+       SF_PTR(14, "Reboot", reboot, md_reboot, SCH_SINCE(MD_REBOOT_LEVEL)),
        SF(15, BOOL, "unheard", unheard, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)));
 #undef T
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "control/model/objects/common.h"
+#include "control/model/objects/endpoint.h"
 
 enum md_node_role : int { MD_ROLE_WORKER, MD_ROLE_MANAGER, MD_ROLE_MAX };
 enum md_availability : int { MD_AVAIL_ACTIVE, MD_AVAIL_PAUSE, MD_AVAIL_DRAIN, MD_AVAIL_MAX };

@@ -32,8 +32,8 @@ SCHEMA(SF(1, STR, "key", key, SCH_INTERNAL),
 #undef T
 
 #define T md_notices_status
-SCHEMA(SF_LIST(1, "Alerts", alerts, &md_alert_schema, SCH_ALWAYS),
-       SF_LIST(2, "Queue", queue, &md_notice_schema, SCH_ALWAYS),
+SCHEMA(SF_LIST(1, "Alerts", alerts, md_alert, SCH_ALWAYS),
+       SF_LIST(2, "Queue", queue, md_notice, SCH_ALWAYS),
        SF(3, U64, "Taken", taken, SCH_ALWAYS),
        SF(4, U64, "Delivered", delivered, SCH_ALWAYS),
        SF(5, U32, "Dropped", dropped, SCH_ALWAYS),
@@ -43,12 +43,12 @@ SCHEMA(SF_LIST(1, "Alerts", alerts, &md_alert_schema, SCH_ALWAYS),
 #undef T
 
 #define T md_notices
-SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
+SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(2, STR, "URL", url, SCH_ALWAYS | SCH_SINCE(MD_NOTICES_LEVEL)),
        SF(3, STR, "AliveURL", alive_url, SCH_ALWAYS | SCH_SINCE(MD_NOTICES_LEVEL)),
-       SF_LIST(4, "inbox", inbox, &md_notice_schema, SCH_INTERNAL),
+       SF_LIST(4, "inbox", inbox, md_notice, SCH_INTERNAL),
        SF(5, U64, "numbered", numbered, SCH_INTERNAL),
-       SF_OBJ(6, "Status", status, &md_notices_status_schema, SCH_ALWAYS | SCH_READONLY));
+       SF_OBJ(6, "Status", status, md_notices_status, SCH_ALWAYS | SCH_READONLY));
 #undef T
 
 void md_notices_shift(struct md_notice_list *l)

@@ -20,10 +20,10 @@ static SCHEMA(SF(1, OPT_U64, "MaxConcurrent", max_concurrent, 0),
 #undef T
 
 #define T md_mode
-static SCHEMA(SF_PTR(1, "Replicated", replicated, &md_replicated_schema, 0),
-              SF_PTR(2, "Global", global, &md_empty_schema, 0),
-              SF_PTR(3, "ReplicatedJob", replicated_job, &md_replicated_job_schema, 0),
-              SF_PTR(4, "GlobalJob", global_job, &md_empty_schema, 0));
+static SCHEMA(SF_PTR(1, "Replicated", replicated, md_replicated, 0),
+              SF_PTR(2, "Global", global, md_empty, 0),
+              SF_PTR(3, "ReplicatedJob", replicated_job, md_replicated_job, 0),
+              SF_PTR(4, "GlobalJob", global_job, md_empty, 0));
 #undef T
 
 #define T md_update_config
@@ -38,12 +38,12 @@ SCHEMA(SF(1, U64, "Parallelism", parallelism, SCH_ALWAYS),
 #define T md_service_spec
 SCHEMA(SF(1, STR, "Name", name, SCH_ALWAYS),
        SF(2, MAP, "Labels", labels, SCH_ALWAYS),
-       SF_OBJ(3, "TaskTemplate", task, &md_task_spec_schema, SCH_ALWAYS),
-       SF_OBJ(4, "Mode", mode, &md_mode_schema, SCH_ALWAYS),
-       SF_PTR(5, "UpdateConfig", update, &md_update_config_schema, 0),
-       SF_PTR(6, "RollbackConfig", rollback, &md_update_config_schema, 0),
-       SF_LIST(7, "Networks", networks, &md_network_config_schema, 0),
-       SF_PTR(8, "EndpointSpec", endpoint, &md_endpoint_spec_schema, 0));
+       SF_OBJ(3, "TaskTemplate", task, md_task_spec, SCH_ALWAYS),
+       SF_OBJ(4, "Mode", mode, md_mode, SCH_ALWAYS),
+       SF_PTR(5, "UpdateConfig", update, md_update_config, 0),
+       SF_PTR(6, "RollbackConfig", rollback, md_update_config, 0),
+       SF_LIST(7, "Networks", networks, md_network_config, 0),
+       SF_PTR(8, "EndpointSpec", endpoint, md_endpoint_spec, 0));
 #undef T
 
 #define T md_update_status
@@ -60,7 +60,7 @@ static SCHEMA(SF(1, U64, "ready", ready, 0), SF(2, U64, "slots", slots, 0), SF(3
 #undef T
 
 #define T md_job_status
-static SCHEMA(SF_OBJ(1, "JobIteration", iteration, &md_version_schema, SCH_ALWAYS),
+static SCHEMA(SF_OBJ(1, "JobIteration", iteration, md_version, SCH_ALWAYS),
               SF(2, TIME, "LastExecution", last_execution, 0),
               SF(3, TIME, "NextExecution", next_execution, SCH_SINCE(3)),
               SF(4, U8, "clock", clock, SCH_INTERNAL | SCH_SINCE(3)),
@@ -91,23 +91,23 @@ static SCHEMA(SF(1, U64, "number", number, 0), SF(2, I64, "since", since, 0), SF
 #undef T
 
 #define T md_service
-SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
-       SF_OBJ(2, "Spec", spec, &md_service_spec_schema, SCH_ALWAYS),
-       SF_PTR(3, "PreviousSpec", previous_spec, &md_service_spec_schema, 0),
-       SF_OBJ(4, "Endpoint", endpoint, &md_endpoint_schema, SCH_ALWAYS),
-       SF_PTR(5, "UpdateStatus", update_status, &md_update_status_schema, 0),
-       SF_PTR(6, "JobStatus", job_status, &md_job_status_schema, 0),
-       SF_OBJ(7, "spec_version", spec_version, &md_version_schema, SCH_INTERNAL),
-       SF_PTR(8, "previous_spec_version", previous_spec_version, &md_version_schema, SCH_INTERNAL),
+SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
+       SF_OBJ(2, "Spec", spec, md_service_spec, SCH_ALWAYS),
+       SF_PTR(3, "PreviousSpec", previous_spec, md_service_spec, 0),
+       SF_OBJ(4, "Endpoint", endpoint, md_endpoint, SCH_ALWAYS),
+       SF_PTR(5, "UpdateStatus", update_status, md_update_status, 0),
+       SF_PTR(6, "JobStatus", job_status, md_job_status, 0),
+       SF_OBJ(7, "spec_version", spec_version, md_version, SCH_INTERNAL),
+       SF_PTR(8, "previous_spec_version", previous_spec_version, md_version, SCH_INTERNAL),
        /* 9 was used by an earlier version. */
        SF(10, U64, "rebalance", rebalance, SCH_INTERNAL),
-       SF_PTR(11, "mesh.autoscale", scale, &md_scale_schema, SCH_INTERNAL | SCH_SINCE(3)),
-       SF_LIST(12, "slot_volumes", slot_volumes, &md_slot_volume_schema, SCH_INTERNAL | SCH_SINCE(6)),
-       SF_LIST(13, "earlier_specs", earlier, &md_earlier_spec_schema, SCH_INTERNAL | SCH_SINCE(7)),
+       SF_PTR(11, "mesh.autoscale", scale, md_scale, SCH_INTERNAL | SCH_SINCE(3)),
+       SF_LIST(12, "slot_volumes", slot_volumes, md_slot_volume, SCH_INTERNAL | SCH_SINCE(6)),
+       SF_LIST(13, "earlier_specs", earlier, md_earlier_spec, SCH_INTERNAL | SCH_SINCE(7)),
        SF(17, STRS, "mounted_files", mounted_files, SCH_INTERNAL | SCH_SINCE(MD_FOLDERS_LEVEL)),
        SF(14, U64, "spec_number", spec_number, SCH_INTERNAL | SCH_SINCE(7)),
        SF(15, I64, "spec_since", spec_since, SCH_INTERNAL | SCH_SINCE(7)),
-       SF_PTR(16, "ready_before", ready_before, &md_ready_before_schema, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)));
+       SF_PTR(16, "ready_before", ready_before, md_ready_before, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)));
 #undef T
 
 enum md_service_mode md_service_mode_of(const struct md_service_spec *s)

@@ -23,7 +23,7 @@ static SCHEMA(SF(1, STR, "ContainerID", container_id, SCH_ALWAYS),
 #undef T
 
 #define T md_port_status
-static SCHEMA(SF_LIST(1, "Ports", ports, &md_port_schema, 0));
+static SCHEMA(SF_LIST(1, "Ports", ports, md_port, 0));
 #undef T
 
 #define T md_readiness
@@ -45,62 +45,62 @@ SCHEMA(SF(1, TIME, "Timestamp", timestamp, SCH_ALWAYS),
        SF_ENUM(2, "State", state, &md_task_state_names, SCH_ALWAYS),
        SF(3, STR, "Message", message, 0),
        SF(4, STR, "Err", err, 0),
-       SF_PTR(5, "ContainerStatus", container, &md_container_status_schema, 0),
-       SF_OBJ(6, "PortStatus", ports, &md_port_status_schema, SCH_ALWAYS),
+       SF_PTR(5, "ContainerStatus", container, md_container_status, 0),
+       SF_OBJ(6, "PortStatus", ports, md_port_status, SCH_ALWAYS),
        SF_ENUM(7, "traffic", traffic, &md_traffic_names, SCH_INTERNAL),
        SF(8, STR, "silent", silent, SCH_INTERNAL),
        SF(9, MAP, "anonymous", anonymous, SCH_INTERNAL | SCH_SINCE(6)),
        SF(50, STRS, "folders", folders, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)),
        SF(51, STRS, "files", files, SCH_INTERNAL | SCH_SINCE(MD_FOLDERS_LEVEL)),
-       SF_LIST(12, "listens", listens, &md_port_schema, SCH_INTERNAL | SCH_SINCE(MD_LISTENS_LEVEL)),
+       SF_LIST(12, "listens", listens, md_port, SCH_INTERNAL | SCH_SINCE(MD_LISTENS_LEVEL)),
        SF(13, STR, "ingress_ports", ingress_ports, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
        SF(14, U32, "cause", cause, SCH_INTERNAL | SCH_SINCE(MD_CAUSES_LEVEL)),
        SF(60, STR, "subject", subject, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)),
-       SF_PTR(61, "parts", parts, &wait_parts_schema, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)),
-       SF_LIST(15, "faults", faults, &dp_port_state_schema, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)),
+       SF_PTR(61, "parts", parts, wait_parts, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)),
+       SF_LIST(15, "faults", faults, dp_port_state, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)),
        SF_ENUM(17, "last_check", last_check, &check_names, SCH_INTERNAL | SCH_SINCE(MD_GATE_LEVEL)),
-       SF_PTR(16, "Readiness", readiness, &md_readiness_schema, SCH_SINCE(MD_MEMBERS_LEVEL)));
+       SF_PTR(16, "Readiness", readiness, md_readiness, SCH_SINCE(MD_MEMBERS_LEVEL)));
 #undef T
 
 #define T md_attachment
 SCHEMA(SF(1, ID, "NetworkID", network, 0),
        SF(2, STRS, "Addresses", addresses, 0),
        SF(3, STRS, "Aliases", aliases, 0),
-       SF_PTR(4, "lan", lan, &dp_lan_schema, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)));
+       SF_PTR(4, "lan", lan, dp_lan, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)));
 #undef T
 
 #define T md_task
-SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
+SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(2, STR, "Name", name, 0),
        SF(3, MAP, "Labels", labels, SCH_ALWAYS),
-       SF_OBJ(4, "Spec", spec, &md_task_spec_schema, SCH_ALWAYS),
+       SF_OBJ(4, "Spec", spec, md_task_spec, SCH_ALWAYS),
        SF(5, ID, "ServiceID", service, 0),
        SF(6, U64, "Slot", slot, 0),
        SF(7, ID, "NodeID", node, 0),
-       SF_OBJ(8, "Status", status, &md_task_status_schema, SCH_ALWAYS),
+       SF_OBJ(8, "Status", status, md_task_status, SCH_ALWAYS),
        SF_ENUM(9, "DesiredState", desired_state, &md_task_state_names, SCH_ALWAYS),
        /* control/api writes NetworksAttachments, which has the whole network in each attachment. */
-       SF_LIST(10, "attachments", attachments, &md_attachment_schema, SCH_INTERNAL),
-       SF_LIST(11, "GenericResources", generic, &md_generic_schema, 0),
-       SF_PTR(12, "JobIteration", job_iteration, &md_version_schema, 0),
+       SF_LIST(10, "attachments", attachments, md_attachment, SCH_INTERNAL),
+       SF_LIST(11, "GenericResources", generic, md_generic, 0),
+       SF_PTR(12, "JobIteration", job_iteration, md_version, 0),
        SF(13, STR, "service_name", service_name, SCH_INTERNAL),
        SF(14, MAP, "service_labels", service_labels, SCH_INTERNAL),
-       SF_OBJ(15, "endpoint", endpoint, &md_endpoint_spec_schema, SCH_INTERNAL),
-       SF_OBJ(16, "spec_version", spec_version, &md_version_schema, SCH_INTERNAL),
+       SF_OBJ(15, "endpoint", endpoint, md_endpoint_spec, SCH_INTERNAL),
+       SF_OBJ(16, "spec_version", spec_version, md_version, SCH_INTERNAL),
        SF(17, BOOL, "drained", drained, SCH_INTERNAL),
        SF(19, BOOL, "moving", old_moving, SCH_INTERNAL),
        SF_ENUM(61, "replacement", replacement, &replacement_names, SCH_INTERNAL | SCH_SINCE(MD_GATE_LEVEL)),
-       SF_PTR(62, "stop_wait", stop_wait, &md_stop_wait_schema, SCH_INTERNAL | SCH_SINCE(MD_GATE_LEVEL)),
+       SF_PTR(62, "stop_wait", stop_wait, md_stop_wait, SCH_INTERNAL | SCH_SINCE(MD_GATE_LEVEL)),
        SF(18, BOOL, "known", known, SCH_INTERNAL),
        SF(25, STR, "volume_note", volume_note, SCH_INTERNAL | SCH_SINCE(6)),
        SF(30, ID, "move", move, SCH_INTERNAL | SCH_SINCE(6)),
        SF(26, MAP, "anonymous", anonymous, SCH_INTERNAL | SCH_SINCE(6)),
-       SF_LIST(33, "awaited", awaited, &md_port_schema, SCH_INTERNAL | SCH_SINCE(MD_LISTENS_LEVEL)),
+       SF_LIST(33, "awaited", awaited, md_port, SCH_INTERNAL | SCH_SINCE(MD_LISTENS_LEVEL)),
        SF(34, U32, "awaited_s", awaited_s, SCH_INTERNAL | SCH_SINCE(MD_LISTENS_LEVEL)),
-       SF_LIST(35, "copies", copies, &md_stamp_schema, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+       SF_LIST(35, "copies", copies, md_stamp, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
        SF(36, STR, "no_room", no_room, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
        SF(40, U32, "earlier_http_port", earlier_http_port, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
-       SF_LIST(41, "ejected", ejected, &dp_port_state_schema, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)),
+       SF_LIST(41, "ejected", ejected, dp_port_state, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)),
        SF(42, U32, "weight", weight, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)),
        SF(60, STRS, "new_folders", new_folders, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
        SF(46, STRS, "mounted_files", mounted_files, SCH_INTERNAL | SCH_SINCE(MD_FOLDERS_LEVEL)),
@@ -110,9 +110,9 @@ SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
 #undef T
 
 #define T md_former
-SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
+SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(2, ID, "ServiceID", service, 0),
-       SF_LIST(3, "Attachments", attachments, &md_attachment_schema, 0),
+       SF_LIST(3, "Attachments", attachments, md_attachment, 0),
        SF(4, TIME, "ExpiresAt", until, SCH_SINCE(MD_FORMER_LEVEL)));
 #undef T
 

@@ -13,8 +13,8 @@ static SCHEMA(SF(1, I64, "NanoCPUs", nano_cpus, 0),
 #undef T
 
 #define T md_resource_requirements
-SCHEMA(SF_PTR(1, "Limits", limits, &md_limit_schema, 0),
-       SF_PTR(2, "Reservations", reservations, &md_resources_schema, 0));
+SCHEMA(SF_PTR(1, "Limits", limits, md_limit, 0),
+       SF_PTR(2, "Reservations", reservations, md_resources, 0));
 #undef T
 
 #define T md_restart_policy
@@ -29,14 +29,14 @@ static SCHEMA(SF(1, STR, "SpreadDescriptor", descriptor, 0));
 #undef T
 
 #define T md_preference
-static SCHEMA(SF_PTR(1, "Spread", spread, &md_spread_schema, 0));
+static SCHEMA(SF_PTR(1, "Spread", spread, md_spread, 0));
 #undef T
 
 #define T md_placement
 SCHEMA(SF(1, STRS, "Constraints", constraints, 0),
-       SF_LIST(2, "Preferences", preferences, &md_preference_schema, 0),
+       SF_LIST(2, "Preferences", preferences, md_preference, 0),
        SF(3, U64, "MaxReplicas", max_replicas, 0),
-       SF_LIST(4, "Platforms", platforms, &md_platform_schema, 0));
+       SF_LIST(4, "Platforms", platforms, md_platform, 0));
 #undef T
 
 #define T md_network_config
@@ -61,7 +61,7 @@ static SCHEMA(SF(1, BOOL, "Privileged", privileged, 0),
               SF(4, STR, "UTSMode", uts_mode, 0),
               SF(5, STR, "CgroupnsMode", cgroupns_mode, 0),
               SF(6, STR, "NetworkOf", network_of, 0),
-              SF_LIST(7, "Devices", devices, &md_device_schema, 0),
+              SF_LIST(7, "Devices", devices, md_device, 0),
               SF(8, STRS, "DeviceCgroupRules", device_rules, 0),
               SF(9, I64, "CpuShares", cpu_shares, 0),
               SF(10, I64, "MemorySwap", memory_swap, 0),
@@ -85,18 +85,18 @@ static SCHEMA(SF(1, STR, "ContainerID", container_id, 0),
               SF(20, BOOL, "Local", local, SCH_INTERNAL),
               SF_ENUM(21, "Again", again, &md_again_names, SCH_INTERNAL),
               SF(22, U32, "AgainMax", again_max, SCH_INTERNAL),
-              SF_PTR(23, "Privileges", privileges, &md_privilege_spec_schema, SCH_INTERNAL),
+              SF_PTR(23, "Privileges", privileges, md_privilege_spec, SCH_INTERNAL),
               SF(24, STR, "HostConfig", host_config, SCH_INTERNAL));
 #undef T
 
 #define T md_task_spec
-SCHEMA(SF_PTR(1, "ContainerSpec", container, &md_container_spec_schema, 0),
-       SF_PTR(2, "NetworkAttachmentSpec", attachment, &md_attachment_spec_schema, 0),
-       SF_PTR(3, "Resources", resources, &md_resource_requirements_schema, 0),
-       SF_PTR(4, "RestartPolicy", restart, &md_restart_policy_schema, 0),
-       SF_PTR(5, "Placement", placement, &md_placement_schema, 0),
-       SF_LIST(6, "Networks", networks, &md_network_config_schema, 0),
-       SF_PTR(7, "LogDriver", log_driver, &md_driver_schema, 0),
+SCHEMA(SF_PTR(1, "ContainerSpec", container, md_container_spec, 0),
+       SF_PTR(2, "NetworkAttachmentSpec", attachment, md_attachment_spec, 0),
+       SF_PTR(3, "Resources", resources, md_resource_requirements, 0),
+       SF_PTR(4, "RestartPolicy", restart, md_restart_policy, 0),
+       SF_PTR(5, "Placement", placement, md_placement, 0),
+       SF_LIST(6, "Networks", networks, md_network_config, 0),
+       SF_PTR(7, "LogDriver", log_driver, md_driver, 0),
        SF(8, U64, "ForceUpdate", force_update, SCH_ALWAYS),
        SF(9, STR, "Runtime", runtime, 0));
 #undef T

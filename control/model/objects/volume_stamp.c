@@ -16,6 +16,6 @@ SCHEMA(SF(1, STR, "name", name, 0),
        SF_BIT(8, "standby", role, COPY_BIT_STANDBY, 0),
        SF_BIT(9, "diverged", role, COPY_BIT_DIVERGED, 0),
        SF(10, STRS, "services", services, 0),
-       SF_OBJ(11, "pass", pass, &md_pass_schema, 0),
+       SF_OBJ(11, "pass", pass, md_pass, 0),
        SF(12, BOOL, "accepts", accepts, 0));
 #undef T

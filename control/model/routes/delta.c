@@ -46,8 +46,8 @@ static const struct sch_field route_fields[] = {
 	SF(4, STRS, "paths", paths, 0),
 	SF_ENUM(5, "protocol", protocol, &door_protocol_names, 0),
 	SF_ENUM(6, "tls", tls, &door_tls_names, 0),
-	SF_LIST(7, "targets", targets, &door_target_schema, 0),
-	SF_LIST(8, "rules", rules, &door_rule_schema, 0),
+	SF_LIST(7, "targets", targets, door_target, 0),
+	SF_LIST(8, "rules", rules, door_rule, 0),
 	SF(9, U32, "affinity_s", affinity_s, 0),
 	SF(10, STRS, "sources", sources, 0),
 	SF(11, STRS, "addresses", addresses, 0),
@@ -62,14 +62,14 @@ static const struct sch_field route_fields[] = {
 	SF(21, U32, "port", port, 0),
 	SF(22, MAP, "options", options, 0),
 	SF(23, BYTES, "users", users, SCH_SECRET),
-	SF_PTR(24, "auth", auth, &door_target_schema, 0),
+	SF_PTR(24, "auth", auth, door_target, 0),
 	SF(26, STR, "roots", roots, 0),
 	SF(32, STR, "authority", authority, 0),
-	SF_LIST(33, "earlier", earlier, &door_earlier_schema, 0),
-	SF_LIST(34, "checks", checks, &door_check_schema, 0),
+	SF_LIST(33, "earlier", earlier, door_earlier, 0),
+	SF_LIST(34, "checks", checks, door_check, 0),
 	SF(50, ID, "network", network, 0),
 	SF(51, STRS, "near", near, 0),
-	SF_LIST(25, "routes", routes, &inner_route_schema, 0), /* stays the last row */
+	SF_SUB(25, LIST_OF, "routes", routes, door_route, &inner_route_schema, 0), /* stays the last row */
 };
 const struct schema door_route_schema = { "door_route", sizeof(struct T), route_fields, ARRAY_SIZE(route_fields) };
 /* It lacks the last field, so a message cannot nest routes deeper. */
@@ -81,7 +81,7 @@ SCHEMA(SF(1, ID, "id", id, 0), SF(2, STRS, "hosts", hosts, 0), SF(3, BYTES, "pem
 #undef T
 #define T door_settings
 SCHEMA(SF(1, STR, "thumbprint", thumbprint, 0),
-       SF_PTR(2, "setup", setup, &md_door_setup_schema, 0),
+       SF_PTR(2, "setup", setup, md_door_setup, 0),
        SF(3, MAP, "webhooks", webhooks, SCH_SECRET),
        SF(4, STRS, "tokens", tokens, 0),
        SF(5, BOOL, "only_tokens", only_tokens, 0));
@@ -89,10 +89,10 @@ SCHEMA(SF(1, STR, "thumbprint", thumbprint, 0),
 #define T door_change
 SCHEMA(SF_ENUM(1, "kind", kind, &kind_names, 0),
        SF(2, BOOL, "del", del, 0),
-       SF_PTR(3, "route", route, &door_route_schema, 0),
-       SF_PTR(4, "cert", cert, &door_cert_schema, 0),
-       SF_PTR(5, "settings", settings, &door_settings_schema, 0));
+       SF_PTR(3, "route", route, door_route, 0),
+       SF_PTR(4, "cert", cert, door_cert, 0),
+       SF_PTR(5, "settings", settings, door_settings, 0));
 #undef T
 #define T door_delta
-SCHEMA(SF_LIST(1, "changes", changes, &door_change_schema, 0));
+SCHEMA(SF_LIST(1, "changes", changes, door_change, 0));
 #undef T

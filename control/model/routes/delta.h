@@ -9,6 +9,7 @@
 
 #include "base/core/id.h"
 #include "base/spec/routes/route.h"
+#include "dataplane/state/state.h"
 
 /* A service whose tasks answer requests of a route. They are its endpoints on the ingress network. */
 struct door_target {

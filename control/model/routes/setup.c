@@ -12,7 +12,7 @@ static SCHEMA_AS(log_schema, SF(1, STR, "Name", name, 0), SF(2, MAP, "Options", 
 #define T md_door_setup
 SCHEMA(SF(1, STRS, "TrustedProxies", trusted_proxies, 0),
        SF(2, STRS, "ProxyProtocolFrom", proxy_protocol, 0),
-       SF_PTR(3, "AccessLog", access_log, &log_schema, 0),
+       SF_SUB(3, PTR, "AccessLog", access_log, md_driver, &log_schema, 0),
        SF(4, U32, "MaxHeaderBytes", header_bytes, 0));
 #undef T
 

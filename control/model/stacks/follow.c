@@ -48,10 +48,10 @@ SCHEMA(SF(1, STR, "URL", url, SCH_ALWAYS),
 #undef T
 
 #define T md_follow
-SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
+SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(2, STR, "Stack", stack, SCH_ALWAYS | SCH_SINCE(MD_RELEASES_LEVEL)),
-       SF_PTR(3, "Repository", repository, &md_repository_schema, 0),
+       SF_PTR(3, "Repository", repository, md_repository, 0),
        SF(4, U64, "generation", generation, SCH_INTERNAL),
-       SF_OBJ(5, "Status", status, &md_follow_status_schema, 0),
-       SF_PTR(6, "Notify", notify, &md_notify_schema, 0));
+       SF_OBJ(5, "Status", status, md_follow_status, 0),
+       SF_PTR(6, "Notify", notify, md_notify, 0));
 #undef T

@@ -21,12 +21,11 @@ SCHEMA(SF(1, STR, "Service", service, SCH_ALWAYS),
 #undef T
 
 #define T md_release_step
-static SCHEMA_AS(step_schema,
-                 SF(1, STR, "Name", name, SCH_ALWAYS),
+static SCHEMA(SF(1, STR, "Name", name, SCH_ALWAYS),
                  SF_ENUM(2, "Action", action, &md_step_action_names, SCH_ALWAYS),
                  SF_ENUM(3, "State", state, &md_step_state_names, SCH_ALWAYS),
                  SF(4, STR, "Message", message, SCH_ALWAYS),
-                 SF_LIST(5, "After", after, &md_dependency_schema, 0),
+                 SF_LIST(5, "After", after, md_dependency, 0),
                  SF(6, STRS, "PassedOver", passed_over, 0),
                  SF(7, ID, "ID", service, 0),
                  SF(8, TIME, "StartedAt", started_at, 0),
@@ -34,7 +33,7 @@ static SCHEMA_AS(step_schema,
 #undef T
 
 #define T md_release
-SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
+SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(2, STR, "name", name, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
        SF(3, STR, "Stack", stack, SCH_ALWAYS),
        SF(4, U64, "Number", number, SCH_ALWAYS),
@@ -48,18 +47,17 @@ SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
        SF(12, BOOL, "HasSource", has_source, SCH_ALWAYS),
        SF(13, BOOL, "OnlyScales", only_scales, 0),
        SF(15, BOOL, "Unchanged", unchanged, SCH_SINCE(MD_STATES_LEVEL)),
-       SF_LIST(14, "Services", steps, &step_schema, SCH_ALWAYS));
+       SF_LIST(14, "Services", steps, md_release_step, SCH_ALWAYS));
 #undef T
 
 #define T md_planned_service
-static SCHEMA_AS(planned_schema,
-                 SF_OBJ(1, "Spec", spec, &md_service_spec_schema, SCH_ALWAYS),
-                 SF_LIST(2, "After", after, &md_dependency_schema, SCH_ALWAYS));
+static SCHEMA(SF_OBJ(1, "Spec", spec, md_service_spec, SCH_ALWAYS),
+                 SF_LIST(2, "After", after, md_dependency, SCH_ALWAYS));
 #undef T
 
 #define T md_release_plan
-SCHEMA(SF_OBJ(1, "meta", meta, &md_meta_schema, SCH_INTERNAL),
-       SF_LIST(2, "Services", services, &planned_schema, SCH_ALWAYS | SCH_SINCE(MD_RELEASES_LEVEL)),
+SCHEMA(SF_OBJ(1, "meta", meta, md_meta, SCH_INTERNAL),
+       SF_LIST(2, "Services", services, md_planned_service, SCH_ALWAYS | SCH_SINCE(MD_RELEASES_LEVEL)),
        SF(3, STRS, "networks", networks, SCH_INTERNAL),
        SF(4, STR, "source", source, SCH_INTERNAL));
 #undef T

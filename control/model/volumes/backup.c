@@ -39,8 +39,8 @@ SCHEMA(SF(1, U64, "Runs", runs, SCH_ALWAYS),
        SF(11, TIME, "CompleteAt", complete_at, 0),
        SF(12, STRS, "Errors", errors, SCH_ALWAYS),
        SF(13, STRS, "Warnings", warnings, SCH_ALWAYS),
-       SF_LIST(14, "Kept", kept, &md_backup_kept_schema, SCH_ALWAYS),
-       SF_LIST(15, "Volumes", volumes, &md_backup_volume_schema, SCH_ALWAYS),
+       SF_LIST(14, "Kept", kept, md_backup_kept, SCH_ALWAYS),
+       SF_LIST(15, "Volumes", volumes, md_backup_volume, SCH_ALWAYS),
        SF(16, STR, "Progress", progress, SCH_SINCE(MD_FOLDERS_LEVEL)),
        SF(17, STR, "Waiting", waiting, SCH_SINCE(MD_FOLDERS_LEVEL)),
        SF(18, STR, "Writer", writer, SCH_SINCE(MD_FOLDERS_LEVEL)),
@@ -50,10 +50,10 @@ SCHEMA(SF(1, U64, "Runs", runs, SCH_ALWAYS),
 #undef T
 
 #define T md_backup
-SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
-       SF_OBJ(2, "Spec", spec, &md_backup_spec_schema, SCH_ALWAYS | SCH_SINCE(MD_BACKUP_LEVEL)),
-       SF_OBJ(3, "Status", status, &md_backup_status_schema, SCH_ALWAYS | SCH_READONLY),
-       SF_PTR(4, "Notify", notify, &md_notify_schema, 0));
+SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
+       SF_OBJ(2, "Spec", spec, md_backup_spec, SCH_ALWAYS | SCH_SINCE(MD_BACKUP_LEVEL)),
+       SF_OBJ(3, "Status", status, md_backup_status, SCH_ALWAYS | SCH_READONLY),
+       SF_PTR(4, "Notify", notify, md_notify, 0));
 #undef T
 
 int64_t md_backup_time(const struct md_backup *b, const char *volume)

@@ -11,7 +11,7 @@ _Static_assert(ARRAY_SIZE(state_texts) == MD_MOVE_STATE_MAX, "one text a state")
 const struct sch_enum md_move_state_names = { state_texts, ARRAY_SIZE(state_texts) };
 
 #define T md_move
-SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
+SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(2, STRS, "Volumes", volumes, SCH_ALWAYS | SCH_SINCE(MD_MOVES_LEVEL)),
        SF(3, ID, "From", from, 0),
        SF(4, ID, "To", to, 0),
@@ -43,8 +43,8 @@ SCHEMA(SF(1, ID, "id", id, 0),
        SF(6, STR, "to_addr", to_addr, 0),
        SF(7, U32, "pass", pass, 0),
        SF(8, BOOL, "last", last, 0),
-       SF_LIST(9, "sent", sent, &md_stamp_schema, 0),
-       SF_LIST(10, "received", received, &md_stamp_schema, 0),
+       SF_LIST(9, "sent", sent, md_stamp, 0),
+       SF_LIST(10, "received", received, md_stamp, 0),
        SF(11, I64, "every_ns", every_ns, 0),
        SF(12, BOOL, "counted", counted, 0),
        SF(13, MAP, "paths", paths, 0));
@@ -58,14 +58,14 @@ SCHEMA(SF(1, U64, "generation", generation, 0),
        SF(6, STRS, "thawed", thawed, 0));
 #undef T
 #define T wire_moves
-SCHEMA(SF_LIST(1, "moves", moves, &wire_move_schema, 0),
+SCHEMA(SF_LIST(1, "moves", moves, wire_move, 0),
        SF(2, STRS, "kept", kept, 0),
        SF(3, STRS, "old", old, 0),
-       SF_LIST(4, "stamps", stamps, &md_stamp_schema, 0),
+       SF_LIST(4, "stamps", stamps, md_stamp, 0),
        SF(10, STRS, "last", last, 0),
        SF(11, STRS, "folders", folders, 0),
        SF(12, STRS, "looks", looks, 0),
-       SF_OBJ(20, "fence", fence, &wire_fence_schema, 0));
+       SF_OBJ(20, "fence", fence, wire_fence, 0));
 #undef T
 #define T wire_moved
 SCHEMA(SF(1, ID, "id", id, 0),

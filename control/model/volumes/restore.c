@@ -26,12 +26,12 @@ SCHEMA(SF(1, STR, "name", name, 0),
 #undef T
 
 #define T md_restore
-SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
+SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(2, STR, "Backup", backup, SCH_ALWAYS | SCH_SINCE(MD_IDENTITY_LEVEL)),
        SF(3, BOOL, "Whole", whole, SCH_ALWAYS),
        SF(4, TIME, "StartedAt", started_at, 0),
-       SF_LIST(5, "Volumes", volumes, &md_restored_schema, SCH_ALWAYS),
-       SF_LIST(6, "originals", originals, &md_original_schema, SCH_INTERNAL));
+       SF_LIST(5, "Volumes", volumes, md_restored, SCH_ALWAYS),
+       SF_LIST(6, "originals", originals, md_original, SCH_INTERNAL));
 #undef T
 
 const struct md_restored *md_restored_copy(const struct md_restore *r, const char *name, const char *from)

@@ -32,7 +32,7 @@ SCHEMA(SF(1, STR, "network", network, 0),
 #define T md_volume_member
 SCHEMA(SF(1, STR, "service", service, 0),
        SF(2, U64, "slot", slot, 0),
-       SF_LIST(3, "addresses", addresses, &md_kept_address_schema, 0));
+       SF_LIST(3, "addresses", addresses, md_kept_address, 0));
 #undef T
 #define T md_volume_copy
 SCHEMA(SF(1, ID, "NodeID", node, SCH_ALWAYS),
@@ -63,8 +63,8 @@ SCHEMA(SF(1, ID, "NodeID", node, SCH_ALWAYS),
        SF(33, I64, "every_ns", every_ns, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
        SF(34, BOOL, "failover", failover, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
        SF(35, BOOL, "unseen", unseen, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF_OBJ(36, "pass", pass, &md_pass_schema, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
-       SF_LIST(37, "passes", passes, &md_pass_schema, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
+       SF_OBJ(36, "pass", pass, md_pass, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
+       SF_LIST(37, "passes", passes, md_pass, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
        SF_ENUM(38, "takeover", takeover, &takeover_names, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
        SF(39, STR, "no_failover", no_failover, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
        SF(40, I64, "seen_at", seen_at, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
@@ -75,7 +75,7 @@ SCHEMA(SF(1, ID, "NodeID", node, SCH_ALWAYS),
        SF(45, BOOL, "written", written, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
        SF(46, STR, "moved_from", moved_from, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
        SF(47, BOOL, "linked", linked, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
-       SF_LIST(48, "members", members, &md_volume_member_schema, SCH_INTERNAL | SCH_SINCE(MD_GATE_LEVEL)));
+       SF_LIST(48, "members", members, md_volume_member, SCH_INTERNAL | SCH_SINCE(MD_GATE_LEVEL)));
 #undef T
 #define T md_volume_user
 SCHEMA(SF(1, STR, "service", service, SCH_SINCE(MD_IDENTITY_LEVEL)),
@@ -85,15 +85,15 @@ SCHEMA(SF(1, STR, "service", service, SCH_SINCE(MD_IDENTITY_LEVEL)),
        SF(5, STR, "source", source, 0));
 #undef T
 #define T md_volume
-SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
+SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(2, STR, "Name", name, SCH_ALWAYS | SCH_SINCE(MD_VOLUMES_LEVEL)),
-       SF_LIST(3, "Copies", copies, &md_volume_copy_schema, SCH_ALWAYS),
+       SF_LIST(3, "Copies", copies, md_volume_copy, SCH_ALWAYS),
        SF(4, BOOL, "forgotten", forgotten, SCH_INTERNAL),
        SF(5, U64, "chosen", chosen, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
        SF(13, U64, "chosen_before", chosen_before, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
        SF(14, STR, "path", path, SCH_INTERNAL | SCH_SINCE(MD_FOLDERS_LEVEL)),
        SF(15, BOOL, "unsaved", unsaved, SCH_INTERNAL | SCH_SINCE(MD_FOLDERS_LEVEL)),
-       SF_LIST(16, "users", users, &md_volume_user_schema, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
+       SF_LIST(16, "users", users, md_volume_user, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
        SF(17, BOOL, "made_empty", made_empty, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)));
 #undef T
 

@@ -18,5 +18,5 @@ SCHEMA(SF(1, I64, "at", at, 0),
        SF(5, U64, "memory_total", memory_total, 0),
        SF(6, U64, "disk", disk, 0),
        SF(7, U64, "disk_total", disk_total, 0),
-       SF_LIST(8, "tasks", tasks, &wire_task_usage_schema, 0));
+       SF_LIST(8, "tasks", tasks, wire_task_usage, 0));
 #undef T

@@ -10,17 +10,17 @@
 #include "control/model/wire/tasks.h"
 
 #define T wire_hello
-SCHEMA(SF_OBJ(1, "description", description, &md_node_description_schema, 0),
+SCHEMA(SF_OBJ(1, "description", description, md_node_description, 0),
        SF(2, STR, "meshd_version", meshd_version, 0),
        SF_ENUM(3, "availability", availability, &md_availability_names, 0),
        SF(4, BOOL, "echo", echo, 0),
        SF(5, BOOL, "clone", clone, 0));
 #undef T
 #define T wire_task_status
-static SCHEMA(SF(1, ID, "task", task, 0), SF_OBJ(2, "status", status, &md_task_status_schema, 0));
+static SCHEMA(SF(1, ID, "task", task, 0), SF_OBJ(2, "status", status, md_task_status, 0));
 #undef T
 #define T wire_status
-SCHEMA(SF_LIST(1, "tasks", tasks, &wire_task_status_schema, 0),
+SCHEMA(SF_LIST(1, "tasks", tasks, wire_task_status, 0),
        SF(2, STRS, "called", called, 0),
        SF(10, STRS, "reached", reached, 0),
        SF(11, STRS, "unreached", unreached, 0),
@@ -35,7 +35,7 @@ static SCHEMA(SF(1, ID, "node", node, 0), SF(2, STR, "addr", addr, 0));
 #define T wire_welcome
 SCHEMA(SF(1, I64, "heartbeat_ns", heartbeat_ns, 0),
        SF(2, U32, "data_path_port", data_path_port, 0),
-       SF_LIST(3, "managers", managers, &wire_manager_schema, 0),
+       SF_LIST(3, "managers", managers, wire_manager, 0),
        SF(4, ID, "leader", leader, 0),
        SF(5, U32, "role", role, 0),
        SF(6, U64, "member", member, 0),
@@ -49,18 +49,18 @@ SCHEMA(SF(1, I64, "heartbeat_ns", heartbeat_ns, 0),
        SF(20, ID, "epoch", epoch, 0));
 #undef T
 #define T wire_task
-SCHEMA(SF_OBJ(1, "task", task, &md_task_schema, 0),
-       SF_LIST(2, "secrets", secrets, &md_secret_schema, 0),
-       SF_LIST(3, "configs", configs, &md_config_schema, 0));
+SCHEMA(SF_OBJ(1, "task", task, md_task, 0),
+       SF_LIST(2, "secrets", secrets, md_secret, 0),
+       SF_LIST(3, "configs", configs, md_config, 0));
 #undef T
 #define T wire_assign
 SCHEMA(SF(1, U64, "version", version, 0),
        SF(2, BOOL, "snapshot", snapshot, 0),
        SF(3, BOOL, "more", more, 0),
-       SF_LIST(4, "tasks", tasks, &wire_task_schema, 0),
+       SF_LIST(4, "tasks", tasks, wire_task, 0),
        SF(5, STRS, "removed", removed, 0),
-       SF_OBJ(6, "net", net, &dp_delta_schema, 0),
-       SF_OBJ(7, "door", door, &door_delta_schema, 0));
+       SF_OBJ(6, "net", net, dp_delta, 0),
+       SF_OBJ(7, "door", door, door_delta, 0));
 #undef T
 #define T wire_call
 SCHEMA(SF(1, STR, "what", what, 0),
@@ -85,7 +85,7 @@ SCHEMA(SF(1, ID, "task", task, 0),
 SCHEMA(SF(1, I64, "code", code, 0), SF(2, STR, "text", text, 0));
 #undef T
 #define T wire_run
-SCHEMA(SF(1, U64, "number", number, 0), SF(2, U32, "op", op, 0), SF_OBJ(3, "task", task, &md_task_schema, 0));
+SCHEMA(SF(1, U64, "number", number, 0), SF(2, U32, "op", op, 0), SF_OBJ(3, "task", task, md_task, 0));
 #undef T
 #define T wire_ran
 SCHEMA(SF(1, U64, "number", number, 0), SF(2, I64, "code", code, 0), SF(3, STR, "text", text, 0));
@@ -103,7 +103,7 @@ SCHEMA(SF(1, U64, "number", number, 0),
        SF(4, BOOL, "wait", wait, 0),
        SF(5, STR, "digest", digest, 0),
        SF(6, ID, "origin", origin, 0),
-       SF_PTR(7, "needs", needs, &wire_needs_schema, 0));
+       SF_PTR(7, "needs", needs, wire_needs, 0));
 #undef T
 #define T wire_has
 SCHEMA(SF(1, STR, "id", id, 0),
@@ -121,7 +121,7 @@ static SCHEMA(SF(1, STR, "image", image, 0),
               SF(7, BOOL, "nameless", nameless, 0));
 #undef T
 #define T wire_holdings
-SCHEMA(SF_LIST(1, "images", images, &wire_holding_schema, 0), SF(2, U64, "room", room, 0));
+SCHEMA(SF_LIST(1, "images", images, wire_holding, 0), SF(2, U64, "room", room, 0));
 #undef T
 #define T wire_load
 SCHEMA(SF(1, ID, "ID", service, 0),
@@ -147,9 +147,9 @@ SCHEMA(SF(1, ID, "ID", service, 0),
 static SCHEMA(SF(1, ID, "task", task, 0), SF(2, U32, "looks", looks, 0), SF(3, U64, "open", open, 0), SF(4, U64, "arrived", arrived, 0));
 #undef T
 #define T wire_loads
-SCHEMA(SF_LIST(1, "services", services, &wire_load_schema, 0),
-       SF_LIST(2, "requests", requests, &wire_requests_schema, 0),
- SF_LIST(3, "tasks", tasks, &wire_task_load_schema, 0));
+SCHEMA(SF_LIST(1, "services", services, wire_load, 0),
+       SF_LIST(2, "requests", requests, wire_requests, 0),
+ SF_LIST(3, "tasks", tasks, wire_task_load, 0));
 #undef T
 #define T wire_volume
 SCHEMA(SF(1, STR, "Name", name, 0),
@@ -164,11 +164,11 @@ SCHEMA(SF(1, STR, "Name", name, 0),
        SF(10, I64, "Used", used, 0),
        SF(11, TIME, "TakenAt", taken_at, 0),
        SF(12, I64, "Every", every_ns, 0),
-       SF_OBJ(13, "stamp", stamp, &md_stamp_schema, SCH_INTERNAL),
+       SF_OBJ(13, "stamp", stamp, md_stamp, SCH_INTERNAL),
        SF(14, STR, "Driver", driver, 0),
        SF(15, BOOL, "Failover", failover, 0),
-       SF_OBJ(16, "pass", pass, &md_pass_schema, SCH_INTERNAL),
-       SF_LIST(17, "passes", passes, &md_pass_schema, SCH_INTERNAL),
+       SF_OBJ(16, "pass", pass, md_pass, SCH_INTERNAL),
+       SF_LIST(17, "passes", passes, md_pass, SCH_INTERNAL),
        SF(18, I64, "max_age_ns", max_age_ns, SCH_INTERNAL),
        SF(19, BOOL, "Deleted", deleted, 0),
        SF(20, BOOL, "File", file, 0),
@@ -197,12 +197,12 @@ SCHEMA(SF(1, U32, "Kind", kind, 0),
        SF(6, BOOL, "made", made, SCH_INTERNAL));
 #undef T
 #define T wire_volumes
-SCHEMA(SF_LIST(1, "Volumes", volumes, &wire_volume_schema, 0),
+SCHEMA(SF_LIST(1, "Volumes", volumes, wire_volume, 0),
        SF(2, BOOL, "Partial", partial, 0),
        SF(3, U64, "number", number, SCH_INTERNAL),
        SF(4, STR, "Standalone", standalone, 0),
-       SF_LIST(10, "Data", data, &wire_data_schema, 0),
-       SF_LIST(11, "Paths", paths, &wire_path_schema, 0),
+       SF_LIST(10, "Data", data, wire_data, 0),
+       SF_LIST(11, "Paths", paths, wire_path, 0),
        SF(20, U64, "armed", armed, SCH_INTERNAL),
        SF(21, U64, "frozen", frozen, SCH_INTERNAL));
 #undef T

@@ -11,11 +11,11 @@
 
 struct row {
 	struct md_certificate certificate; /* The row borrows what the certificate points to. */
-	int state;
+	enum certs_state state;
 	uint64_t version;
 };
 #define T row
-static SCHEMA(SF_OBJ(1, "", certificate, &md_certificate_schema, SCH_INLINE),
+static SCHEMA(SF_OBJ(1, "", certificate, md_certificate, SCH_INLINE),
               SF_ENUM(2, "State", state, &certs_state_names, SCH_ALWAYS),
               SF(3, U64, "Version", version, SCH_ALWAYS));
 #undef T
@@ -106,11 +106,11 @@ void api_mesh_certificate_rotate(struct req *r)
 
 struct shown_settings {
 	struct md_acme_settings set; /* What these settings point to is borrowed. */
-	const char *in_use;
+	char *in_use;
 };
 #define T shown_settings
 static SCHEMA_AS(shown_schema,
-                 SF_OBJ(1, "", set, &md_acme_settings_schema, SCH_INLINE),
+                 SF_OBJ(1, "", set, md_acme_settings, SCH_INLINE),
                  SF(2, STR, "DirectoryInUse", in_use, SCH_ALWAYS));
 #undef T
 
@@ -120,7 +120,7 @@ void api_mesh_acme_inspect(struct req *r)
 	api_local(r->api, &local);
 
 	struct shown_settings shown = { .set = *certs_settings(r->store),
-		                        .in_use = certs_directory(r->store, local.public_acme) };
+		                        .in_use = (char *)certs_directory(r->store, local.public_acme) };
 	struct jw w = { 0 };
 	md_json_write(&w, &shown_schema, &shown);
 	req_reply_json(r, 200, &w);

@@ -31,7 +31,7 @@ static SCHEMA(SF(1, STR, "Service", service, 0),
 #undef T
 
 #define T deploy_mounts
-SCHEMA(SF_LIST(1, "Mounts", mounts, &deploy_mount_schema, SCH_ALWAYS));
+SCHEMA(SF_LIST(1, "Mounts", mounts, deploy_mount, SCH_ALWAYS));
 #undef T
 
 static bool is_deployed(const struct store *s, const struct deploy_mount *m)
