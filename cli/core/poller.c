@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/core/poller.h"
 
+#include <stdckdint.h>
 #include <time.h>
 
 /* A request after a failure may cost a new login by ssh. */
@@ -8,9 +9,9 @@
 
 int64_t poller_deadline(int64_t timeout_ns)
 {
-	int64_t now_ns = clock_mono_ns();
+	int64_t end_ns;
 
-	return timeout_ns > INT64_MAX - now_ns ? INT64_MAX : now_ns + timeout_ns;
+	return ckd_add(&end_ns, clock_mono_ns(), timeout_ns) ? INT64_MAX : end_ns;
 }
 
 void poller_sleep(const struct poller *p)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/oci/spec.h"
 
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -135,7 +136,8 @@ static json_t *devices_json(void)
 /* Memory and swap together. Docker's default is as much swap as memory. */
 static json_int_t memory_and_swap(int64_t memory)
 {
-	return memory > INT64_MAX / 2 ? INT64_MAX : 2 * memory;
+	int64_t both;
+	return ckd_mul(&both, memory, 2) ? INT64_MAX : both;
 }
 
 static void set_object(json_t *o, const char *key, json_t *value)

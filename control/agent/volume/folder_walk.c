@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fts.h>
+#include <stdckdint.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
@@ -70,7 +71,7 @@ static bool add_file(void *arg, const char *name, const struct stat *st)
 	struct wire_path *out = arg;
 	(void)name;
 
-	if (__builtin_add_overflow(out->size, st->st_size, &out->size))
+	if (ckd_add(&out->size, out->size, st->st_size))
 		out->size = INT64_MAX;
 	out->modified_at = MAX(out->modified_at, folder_time(st->st_mtim));
 	return true;

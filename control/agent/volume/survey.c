@@ -2,6 +2,7 @@
 #include "control/agent/volume/survey.h"
 
 #include <fts.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
@@ -59,7 +60,7 @@ static void measure(const struct survey *s, char *path, struct wire_volume *out)
 		int64_t changed = (int64_t)e->fts_statp->st_ctim.tv_sec * NS_PER_SEC;
 		written = changed > written ? changed : written;
 		modified = MAX(modified, folder_time(e->fts_statp->st_mtim));
-		if (e->fts_info == FTS_F && __builtin_add_overflow(bytes, e->fts_statp->st_size, &bytes))
+		if (e->fts_info == FTS_F && ckd_add(&bytes, bytes, e->fts_statp->st_size))
 			bytes = INT64_MAX;
 		used += e->fts_statp->st_blocks * 512 /
 		        (e->fts_info == FTS_F ? (int64_t)MAX(e->fts_statp->st_nlink, 1) : 1);

@@ -3,6 +3,7 @@
 #include "control/helpers/tar/tar_int.h"
 
 #include <errno.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -154,9 +155,8 @@ bool tar_decimal(const char *p, size_t n, int64_t *out)
 {
 	*out = 0;
 	for (size_t i = 0; i < n; i++) {
-		if (p[i] < '0' || p[i] > '9' || *out > (INT64_MAX - (p[i] - '0')) / 10)
+		if (p[i] < '0' || p[i] > '9' || ckd_mul(out, *out, 10) || ckd_add(out, *out, p[i] - '0'))
 			return false;
-		*out = *out * 10 + (p[i] - '0');
 	}
 	return n > 0;
 }

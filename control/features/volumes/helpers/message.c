@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/helpers/message.h"
 
+#include <stdckdint.h>
+
 #include <sys/stat.h>
 
 #include "base/os/clock.h"
@@ -56,7 +58,8 @@ static bool xattrs_ok(const uint8_t *list, size_t n)
 
 static bool range_ok(const struct message_range *r)
 {
-	return r->offset >= 0 && r->size > 0 && r->size <= INT64_MAX - r->offset;
+	int64_t end;
+	return r->offset >= 0 && r->size > 0 && !ckd_add(&end, r->offset, r->size);
 }
 
 static bool decode_entry(struct message *m)

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/moves/group.h"
 
+#include <stdckdint.h>
+
 #include <sys/param.h>
 
 #include "base/core/mem.h"
@@ -45,7 +47,7 @@ int64_t move_bytes(const struct store_tx *tx, const struct str_list *volumes, co
 	int64_t sum = 0;
 	for (size_t i = 0; i < volumes->n; i++) {
 		const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, volumes->v[i]), node);
-		if (__builtin_add_overflow(sum, bytes_of(c), &sum))
+		if (ckd_add(&sum, sum, bytes_of(c)))
 			return INT64_MAX;
 	}
 	return sum;
