@@ -1,61 +1,60 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/text/base64.h"
 
+#include <nettle/base64.h>
+
 #include "base/core/mem.h"
 
-#define COMMON "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
-#define STANDARD COMMON "+/"
-#define URL COMMON "-_"
+#define STANDARD "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 
-static void encode(struct buf *out, const uint8_t *s, size_t n, const char *alphabet)
+static void encode(struct buf *out, const uint8_t *p, size_t n, bool url)
 {
-	char *to = (char *)buf_reserve(out,
-	                               (n + 2) / 3 * 4 + 1); /* with room for a NUL: no copy of a secret stays behind */
-	out->len += (n + 2) / 3 * 4;
-	for (size_t i = 0; i < n; i += 3, to += 4) {
-		uint32_t v =
-			(uint32_t)s[i] << 16 | (i + 1 < n ? (uint32_t)s[i + 1] << 8 : 0) | (i + 2 < n ? s[i + 2] : 0);
-		to[0] = alphabet[v >> 18];
-		to[1] = alphabet[v >> 12 & 63];
-		to[2] = i + 1 < n ? alphabet[v >> 6 & 63] : '=';
-		to[3] = i + 2 < n ? alphabet[v & 63] : '=';
-	}
+	struct base64_encode_ctx ctx;
+
+	if (url)
+		base64url_encode_init(&ctx);
+	else
+		base64_encode_init(&ctx);
+
+	/* With room for a NUL the buffer need not grow later, which would leave a copy of a secret behind. */
+	char *to = (char *)buf_reserve(out, BASE64_ENCODE_RAW_LENGTH(n) + 1);
+	size_t written = base64_encode_update(&ctx, to, n, p);
+	out->len += written + base64_encode_final(&ctx, to + written);
 }
 
 void base64_encode(struct buf *out, const void *p, size_t n)
 {
-	encode(out, p, n, STANDARD);
+	encode(out, p, n, false);
 }
 
 char *base64_dup(const void *p, size_t n, bool url)
 {
 	struct buf b = { 0 };
-	encode(&b, p, n, url ? URL : STANDARD);
+	encode(&b, p, n, url);
 	return buf_take_str(&b);
+}
+
+static char to_standard(char c)
+{
+	if (c == '-')
+		return '+';
+	return c == '_' ? '/' : c;
 }
 
 void base64_decode_lenient(const char *text, struct buf *out)
 {
-	uint8_t value[256], *to = buf_reserve(out, strlen(text) / 4 * 3 + 3);
-	uint32_t bits = 0;
-	int have = 0;
-	memset(value, 64, sizeof(value));
-	for (uint8_t i = 0; i < 64; i++)
-		value[(uint8_t)STANDARD[i]] = value[(uint8_t)URL[i]] = i;
-	for (; *text; text++) {
-		uint8_t v = value[(uint8_t)*text];
-		if (v == 64 && strchr(" \t\r\n", *text))
-			continue;
-		if (v == 64)
-			break;
-		bits = bits << 6 | v;
-		have += 6;
-		if (have >= 8) {
-			have -= 8;
-			*to++ = (uint8_t)(bits >> have);
-		}
+	/* Nettle would read on after padding, and would take \v and \f for white space. */
+	size_t n = strcspn(text, "=\v\f");
+	struct base64_decode_ctx ctx;
+
+	base64_decode_init(&ctx);
+	(void)buf_reserve(out, n / 4 * 3 + 3);
+	for (size_t i = 0; i < n; i++) {
+		int written = base64_decode_single(&ctx, out->data + out->len, to_standard(text[i]));
+		if (written < 0)
+			return;
+		out->len += (size_t)written;
 	}
-	out->len = (size_t)(to - out->data);
 }
 
 static int decode(const char *text, bool url, struct bytes *out)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: base64 and base64url (RFC 4648). Pure. */
+/* Role: base64 and base64url (RFC 4648), by nettle. Pure. */
 #pragma once
 
 #include "base/core/buf.h"

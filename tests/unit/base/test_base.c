@@ -240,6 +240,13 @@ static void base64_both_ways(void **state)
 	free(back.p);
 	base64_decode_lenient("Zm\r\n9v-_8!Zm9v", &b);
 	assert_string_equal(buf_str(&b), "foo\xfb\xff");
+	buf_clear(&b);
+	base64_decode_lenient("Zg==Zm9v", &b);
+	base64_decode_lenient("Zm8\fZm9v", &b);
+	base64_decode_lenient("Zh\xff", &b);
+	assert_string_equal(buf_str(&b), "ffof");
+	assert_int_equal(base64_decode("Zh==", &back), 0); /* The unused bits need not be 0. */
+	free(back.p);
 	buf_fini(&b);
 }
 
