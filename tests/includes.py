@@ -37,7 +37,7 @@ BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
                                              "effects", "findings", "doctor", "why", "api"))]
 # What the static mesh-shim has.
 SHIM_FOLDERS = ["control/helpers", "control/features/bench/helpers", "control/features/door/helpers", "control/features/volumes/helpers"]
-SHIM = ["base/core/cause.h", "base/os/channel.h", "base/os/confine.h", "base/os/confined.h", "base/os/clock.h", "base/os/io.h", "base/os/sandbox_root.h", "base/spec/shipped.h", "base/text/utf8.h", "dataplane/state/proxy_fds.h", "dataplane/probe/probe.h",
+SHIM = ["base/core/cause.h", "base/text/tar.h", "base/os/channel.h", "base/os/confine.h", "base/os/confined.h", "base/os/clock.h", "base/os/io.h", "base/os/sandbox_root.h", "base/spec/shipped.h", "base/text/utf8.h", "dataplane/state/proxy_fds.h", "dataplane/probe/probe.h",
         "dataplane/parts/dns/opener/main.h", "dataplane/parts/dns/resolver/main.h",
         "control/features/door/haproxy/layout.h", *SHIM_FOLDERS]
 

@@ -158,7 +158,6 @@ static int run_update(struct cli *c, struct mesh_err *err)
 
 static int run_export(struct cli *c, struct mesh_err *err)
 {
-	static const char end[2 * TAR_BLOCK];
 	CLEAN_FREE char *path = c->nargs > 1 ? xstrdup(c->args[1]) : xasprintf("%s.dockercontext", c->args[0]);
 	bool piped = streq(path, "-");
 	CLEAN_CONTEXT x = { 0 };
@@ -176,7 +175,7 @@ static int run_export(struct cli *c, struct mesh_err *err)
 		if (x.files[i].len)
 			tar_put(&archive, name, x.files[i].data, x.files[i].len);
 	}
-	buf_put(&archive, end, sizeof(end));
+	buf_put(&archive, tar_zeros, sizeof(tar_zeros));
 	CLEAN_CLOSE int fd = piped ? dup(1) : open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	if (fd < 0 || write_all(fd, archive.data, archive.len))
 		rc = mesh_fail(err, -errno, "cannot write %s", path);

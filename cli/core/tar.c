@@ -82,39 +82,27 @@ pid_t tar_pack(const struct buf *first, const char *dir, const struct buf *names
 	return list < 0 ? list : start(argv, false, list, first, fd, err);
 }
 
-#define NAME_BYTES 100
-
 /* link: of a symbolic link, else "". */
 static void put_member(struct buf *archive, char type, const char *name, const char *link, mode_t mode, const void *p,
                        size_t n)
 {
-	static const char zeros[TAR_BLOCK];
-	char head[TAR_BLOCK] = { 0 };
-	unsigned sum = 0;
+	struct tar_header h = tar_header_of(type, mode & 0777, n);
 
-	/* The offsets are those of POSIX's ustar header: name, mode, uid, gid, size, time, checksum, type, link, magic. */
-	snprintf(head, NAME_BYTES, "%s", name);
-	snprintf(head + 100, 8, "%07o", mode & 0777);
-	memset(head + 108, '0', 7);
-	memset(head + 116, '0', 7);
-	snprintf(head + 124, 12, "%011o", (unsigned)n);
-	memset(head + 136, '0', 11);
-	memset(head + 148, ' ', 8);
-	head[156] = type;
-	snprintf(head + 157, NAME_BYTES, "%s", link);
-	memcpy(head + 257, "ustar\00000", 8);
-	for (size_t i = 0; i < sizeof(head); i++)
-		sum += (unsigned char)head[i];
-	snprintf(head + 148, 7, "%06o", sum & 0777777);
-	buf_put(archive, head, sizeof(head));
+	snprintf(h.name, sizeof(h.name), "%s", name);
+	snprintf(h.link, sizeof(h.link), "%s", link);
+	tar_header_finish(&h);
+	buf_put(archive, &h, sizeof(h));
 	buf_put(archive, p, n);
-	buf_put(archive, zeros, -n % TAR_BLOCK);
+	buf_put(archive, tar_zeros, tar_padding(n));
 }
 
-/* GNU tar puts a text that does not fit into a member of its own, before the entry. */
+/*
+ * GNU tar puts a text that does not fit into a member of its own, before the entry. PAX records would do as well, but
+ * the hash of these bytes names a release's mounted files, so other bytes would restart their services.
+ */
 static void put_long(struct buf *archive, char type, const char *text)
 {
-	if (strlen(text) >= NAME_BYTES)
+	if (strlen(text) >= sizeof((struct tar_header){ 0 }.name))
 		put_member(archive, type, "././@LongLink", "", 0, text, strlen(text) + 1);
 }
 

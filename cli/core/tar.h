@@ -6,6 +6,7 @@
 #include <sys/types.h>
 
 #include "base/core/buf.h"
+#include "base/text/tar.h"
 
 /* Runs argv with a pipe as its standard input (in) or output. *fd is our end of the pipe. */
 pid_t tar_start(const char *const *argv, bool in, int *fd, struct mesh_err *err) MESH_MUST_CHECK;
@@ -17,8 +18,7 @@ pid_t tar_pack(const struct buf *first, const char *dir, const struct buf *names
                struct mesh_err *err) MESH_MUST_CHECK;
 int tar_wait(pid_t pid, struct mesh_err *err) MESH_MUST_CHECK;
 
-#define TAR_BLOCK 512
-/* Appends a file of root to an archive. Two blocks of zeros end an archive. Pure. */
+/* Appends a file of root to an archive. tar_zeros ends an archive. Pure. */
 void tar_put(struct buf *archive, const char *name, const void *p, size_t n);
 /* The same for a file, a directory or a symbolic link, as mode says. The bytes of a link are its target. */
 void tar_put_entry(struct buf *archive, const char *name, mode_t mode, const void *p, size_t n);

@@ -161,11 +161,10 @@ static void add_part(struct pack *p, const char *stack, const uint8_t *data, siz
 
 static json_t *cut(struct pack *p, struct walk *w)
 {
-	static const char end[2 * TAR_BLOCK];
 	json_t *names = json_array();
 	size_t at = 0;
 
-	buf_put(&w->tar, end, sizeof(end));
+	buf_put(&w->tar, tar_zeros, sizeof(tar_zeros));
 	vec_push(&w->cuts, w->tar.len);
 	for (size_t i = 0; i < w->cuts.len; i++)
 		for (size_t n; (n = MIN(w->cuts.data[i] - at, (size_t)PART_MAX)); at += n)

@@ -8,11 +8,7 @@
 #include "base/os/clock.h"
 #include "cli/core/tar.h"
 
-#define NAME_BYTES 100
-#define SIZE_AT 124
-#define MTIME_AT 136
 #define NUMBER_BYTES 12
-#define TYPE_AT 156
 
 /* A node gives all shipped files the time at which the newest of the service's configs was created. */
 static int64_t shipped_at(struct cli *c, const json_t *task)
@@ -29,7 +25,7 @@ static int64_t shipped_at(struct cli *c, const json_t *task)
 	return latest;
 }
 
-static uint64_t number_at(const uint8_t *field)
+static uint64_t number_at(const char field[NUMBER_BYTES])
 {
 	char text[NUMBER_BYTES + 1] = "";
 
@@ -49,14 +45,14 @@ static char *first_newer(struct http *from, int64_t time)
 
 		size_t at = 0;
 		for (; at + TAR_BLOCK <= b.len; at += TAR_BLOCK) {
-			const uint8_t *header = b.data + at;
+			const struct tar_header *h = (const void *)(b.data + at);
 			if (skipped) {
 				skipped--;
 				continue;
 			}
-			if (header[TYPE_AT] == REGTYPE && (int64_t)number_at(header + MTIME_AT) > time)
-				return xstrndup((const char *)header, strnlen((const char *)header, NAME_BYTES));
-			skipped = (number_at(header + SIZE_AT) + TAR_BLOCK - 1) / TAR_BLOCK;
+			if (h->type == REGTYPE && (int64_t)number_at(h->mtime) > time)
+				return xstrndup(h->name, strnlen(h->name, sizeof(h->name)));
+			skipped = (number_at(h->size) + TAR_BLOCK - 1) / TAR_BLOCK;
 		}
 		buf_consume(&b, at);
 	}

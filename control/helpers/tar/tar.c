@@ -34,35 +34,19 @@ void tar_data(const void *p, size_t n)
 
 void tar_pad(int64_t size)
 {
-	static const char zeros[BLOCK];
-	tar_data(zeros, (size_t)((BLOCK - size % BLOCK) % BLOCK));
+	tar_data(tar_zeros, tar_padding((uint64_t)size));
 }
 
 void tar_end(void)
 {
-	static const char zeros[2 * BLOCK];
-	tar_data(zeros, sizeof(zeros));
+	tar_data(tar_zeros, sizeof(tar_zeros));
 	tar_flush();
 }
 
-/* Octal with a closing NUL. False: v does not fit, and the field is 0; a PAX record has the value. */
-static bool put_octal(char *to, size_t n, uint64_t v)
+static void put_header(struct tar_header *h)
 {
-	bool fits = v >> (3 * (n - 1)) == 0;
-	snprintf(to, n, "%0*llo", (int)n - 1, fits ? (unsigned long long)v : 0ULL);
-	return fits;
-}
-
-static void put_header(struct header *h)
-{
-	unsigned sum = 0;
-	memcpy(h->magic, "ustar", 6);
-	memcpy(h->version, "00", 2);
-	memset(h->sum, ' ', sizeof(h->sum));
-	for (size_t i = 0; i < BLOCK; i++)
-		sum += ((const unsigned char *)h)[i];
-	snprintf(h->sum, sizeof(h->sum), "%06o", sum);
-	tar_data(h, BLOCK);
+	tar_header_finish(h);
+	tar_data(h, TAR_BLOCK);
 }
 
 static struct {
@@ -138,11 +122,11 @@ static int64_t sparse_map(const struct tar_entry *e, bool write)
 	}
 	if (write)
 		tar_pad(size);
-	return (size + BLOCK - 1) / BLOCK * BLOCK;
+	return (size + TAR_BLOCK - 1) / TAR_BLOCK * TAR_BLOCK;
 }
 
 /* A program that does not know the format unpacks map and data under a name that nobody takes for the file. */
-static void pax_sparse(struct header *h, const struct tar_entry *e)
+static void pax_sparse(struct tar_header *h, const struct tar_entry *e)
 {
 	const char *slash = strrchr(e->name, '/');
 	snprintf(h->name, sizeof(h->name), "GNUSparseFile.0/%s", slash ? slash + 1 : e->name);
@@ -154,36 +138,32 @@ static void pax_sparse(struct header *h, const struct tar_entry *e)
 
 void tar_put(const struct tar_entry *e)
 {
-	struct header h = { .type = e->type }, x = { .name = "PaxHeaders/x", .type = 'x' };
+	struct tar_header h = tar_header_of(e->type, e->mode, 0);
 	int64_t size = e->type != '0' ? 0 : e->sparse ? sparse_map(e, false) + e->stored : e->size;
 	if (e->sparse)
 		pax_sparse(&h, e);
 	else
 		pax_text(h.name, sizeof(h.name), "path", e->name);
 	pax_text(h.link, sizeof(h.link), "linkpath", e->link);
-	(void)put_octal(h.mode, sizeof(h.mode), e->mode & 07777);
-	if (!put_octal(h.uid, sizeof(h.uid), e->uid))
+	if (!tar_set_number(h.uid, sizeof(h.uid), e->uid))
 		pax_number("uid", e->uid);
-	if (!put_octal(h.gid, sizeof(h.gid), e->gid))
+	if (!tar_set_number(h.gid, sizeof(h.gid), e->gid))
 		pax_number("gid", e->gid);
-	if (!put_octal(h.size, sizeof(h.size), (uint64_t)size))
+	if (!tar_set_number(h.size, sizeof(h.size), (uint64_t)size))
 		pax_number("size", size);
-	bool fits = put_octal(h.mtime, sizeof(h.mtime), (uint64_t)e->mtime);
+	bool fits = tar_set_number(h.mtime, sizeof(h.mtime), (uint64_t)e->mtime);
 	if (e->mtime_nsec)
 		pax_mtime(e);
 	else if (!fits)
 		pax_number("mtime", e->mtime);
-	(void)put_octal(h.major, sizeof(h.major), e->major);
-	(void)put_octal(h.minor, sizeof(h.minor), e->minor);
+	(void)tar_set_number(h.major, sizeof(h.major), e->major);
+	(void)tar_set_number(h.minor, sizeof(h.minor), e->minor);
 	if (e->caps_len)
 		tar_record("SCHILY.xattr.security.capability", e->caps, e->caps_len);
 	pax_xattrs(e);
 	if (pax.len) {
-		(void)put_octal(x.mode, sizeof(x.mode), 0644);
-		(void)put_octal(x.uid, sizeof(x.uid), 0);
-		(void)put_octal(x.gid, sizeof(x.gid), 0);
-		(void)put_octal(x.mtime, sizeof(x.mtime), 0);
-		(void)put_octal(x.size, sizeof(x.size), pax.len);
+		struct tar_header x = tar_header_of('x', 0644, pax.len);
+		strcpy(x.name, "PaxHeaders/x");
 		put_header(&x);
 		tar_data(pax.buf, pax.len);
 		tar_pad((int64_t)pax.len);

@@ -1,29 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: the header of a tar entry as it is in an archive, and what the files of the tar reader share. */
+/* Role: what the files of the tar reader share. */
 #pragma once
 
+#include "base/text/tar.h"
 #include "control/helpers/tar/tar.h"
-
-#define BLOCK 512
-
-struct gnu_extent {
-	char offset[12], size[12];
-};
-struct header {
-	char name[100], mode[8], uid[8], gid[8], size[12], mtime[12], sum[8], type, link[100], magic[6], version[2],
-		user[32], group[32], major[8], minor[8];
-	union {
-		struct {
-			char prefix[155], pad[8], trailer[4]; /* trailer: "tar" in the format of star */
-		};
-		struct {
-			char atime[12], ctime[12], unused[17];
-			struct gnu_extent extents[4];
-			char more, real_size[12];
-		} gnu;
-	};
-};
-_Static_assert(sizeof(struct header) == BLOCK, "a tar header is one block");
 
 /* ---- tar_read.c ---- */
 /* Reads n bytes of the input that are not data of a file; to NULL drops them. False: the input has fewer. */
@@ -42,4 +22,4 @@ bool sparse_record(const char *key, const char *value, size_t n);
  * Sets e->sparse, e->extents and e->size, and reads from the input what it has of the map. e->stored must be the size in
  * the entry's header; it loses the size of a map among the data. Returns NULL, or what is wrong.
  */
-const char *sparse_finish(const struct header *h, struct tar_entry *e);
+const char *sparse_finish(const struct tar_header *h, struct tar_entry *e);

@@ -298,11 +298,11 @@ static int pax_read(struct tar_entry *e, char *text, size_t n, char *why)
 
 static int64_t padding(int64_t size)
 {
-	return (BLOCK - size % BLOCK) % BLOCK;
+	return (TAR_BLOCK - size % TAR_BLOCK) % TAR_BLOCK;
 }
 
 /* Reads the data of a PAX or GNU header. The records of a global header ('g') have no effect, as in the engine. */
-static int read_extra(const struct header *h, char *why)
+static int read_extra(const struct tar_header *h, char *why)
 {
 	int64_t size;
 	if (!NUMBER(h->size, &size) || size < 0 || size > TAR_PAX_MAX)
@@ -324,11 +324,11 @@ static int read_extra(const struct header *h, char *why)
 }
 
 /* Some old programs add the bytes up as signed ones. */
-static bool sum_is_right(const struct header *h)
+static bool sum_is_right(const struct tar_header *h)
 {
 	int64_t said, sum = 0, signed_sum = 0;
-	for (size_t i = 0; i < BLOCK; i++) {
-		bool own = i >= offsetof(struct header, sum) && i < offsetof(struct header, type);
+	for (size_t i = 0; i < TAR_BLOCK; i++) {
+		bool own = i >= offsetof(struct tar_header, sum) && i < offsetof(struct tar_header, type);
 		sum += own ? ' ' : ((const unsigned char *)h)[i];
 		signed_sum += own ? ' ' : ((const signed char *)h)[i];
 	}
@@ -336,7 +336,7 @@ static bool sum_is_right(const struct header *h)
 }
 
 /* Returns how many bytes of the header may be the beginning of the entry's name. */
-static int prefix_size(const struct header *h)
+static int prefix_size(const struct tar_header *h)
 {
 	int64_t time;
 	if (!memcmp(h->magic, "ustar\0", 6))
@@ -346,7 +346,7 @@ static int prefix_size(const struct header *h)
 	                                                                                                       : 0;
 }
 
-static bool read_fields(const struct header *h, struct tar_entry *e)
+static bool read_fields(const struct tar_header *h, struct tar_entry *e)
 {
 	int64_t mode, uid, gid, major = 0, minor = 0;
 	int prefix = h->prefix[0] ? prefix_size(h) : 0;
@@ -365,7 +365,7 @@ static bool read_fields(const struct header *h, struct tar_entry *e)
 	return e->size >= 0 && e->uid == uid && e->gid == gid && e->major == major && e->minor == minor;
 }
 
-static int read_entry(const struct header *h, struct tar_entry *e, char *why)
+static int read_entry(const struct tar_header *h, struct tar_entry *e, char *why)
 {
 	if (!read_fields(h, e))
 		return refuse_entry(why, e, "has a broken header");
@@ -390,23 +390,23 @@ static int read_entry(const struct header *h, struct tar_entry *e, char *why)
 	return 1;
 }
 
-static bool is_zeros(const struct header *h)
+static bool is_zeros(const struct tar_header *h)
 {
-	static const char zeros[BLOCK];
-	return !memcmp(h, zeros, BLOCK);
+	static const char zeros[TAR_BLOCK];
+	return !memcmp(h, zeros, TAR_BLOCK);
 }
 
 /* An archive ends with two blocks of zeros, or fewer. One such block between entries would hide those after it. */
 static int read_end(char *why)
 {
-	struct header h;
+	struct tar_header h;
 	in.ended = true;
-	return tar_take(&h, BLOCK) && !is_zeros(&h) ? refuse(why, "the archive goes on after a block of zeros") : 0;
+	return tar_take(&h, TAR_BLOCK) && !is_zeros(&h) ? refuse(why, "the archive goes on after a block of zeros") : 0;
 }
 
 int tar_next(struct tar_entry *e, char why[TAR_WHY])
 {
-	struct header h;
+	struct tar_header h;
 	if (!pass_over(in.left))
 		return refuse_cut(why);
 	(void)pass_over(in.pad); /* an archive may end in the padding, as those of `docker build -f -` do */
@@ -418,7 +418,7 @@ int tar_next(struct tar_entry *e, char why[TAR_WHY])
 	for (;;) {
 		if (!more() && !extra.pax_len && !*extra.name && !*extra.link)
 			return 0;
-		if (!tar_take(&h, BLOCK))
+		if (!tar_take(&h, TAR_BLOCK))
 			return refuse_cut(why);
 		if (is_zeros(&h))
 			return read_end(why);

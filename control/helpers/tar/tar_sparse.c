@@ -79,15 +79,15 @@ bool sparse_record(const char *key, const char *value, size_t n)
 
 static bool read_lines(int64_t *stored)
 {
-	char block[BLOCK] = "", line[24];
+	char block[TAR_BLOCK] = "", line[24];
 	size_t len = 0;
 	map.numbers = 0;
 	map.count = -1;
-	for (size_t at = BLOCK; map.count < 0 || map.numbers / 2 < (uint64_t)map.count; at++) {
-		if (at == BLOCK) {
-			if (*stored < BLOCK || !tar_take(block, BLOCK))
+	for (size_t at = TAR_BLOCK; map.count < 0 || map.numbers / 2 < (uint64_t)map.count; at++) {
+		if (at == TAR_BLOCK) {
+			if (*stored < TAR_BLOCK || !tar_take(block, TAR_BLOCK))
 				return false;
-			*stored -= BLOCK;
+			*stored -= TAR_BLOCK;
 			at = 0;
 		}
 		if (block[at] != '\n') {
@@ -116,19 +116,19 @@ static bool add_fields(const struct gnu_extent *v, size_t n)
 	return true;
 }
 
-static bool read_blocks(const struct header *h)
+static bool read_blocks(const struct tar_header *h)
 {
 	struct {
 		struct gnu_extent extents[21];
 		char more, pad[7];
 	} next = { .more = h->gnu.more };
-	_Static_assert(sizeof(next) == BLOCK, "the map goes on in whole blocks");
+	_Static_assert(sizeof(next) == TAR_BLOCK, "the map goes on in whole blocks");
 	sparse_reset();
 	if (memcmp(h->magic, "ustar ", 6) || !tar_number(h->gnu.real_size, sizeof(h->gnu.real_size), &map.size) ||
 	    !add_fields(h->gnu.extents, 4))
 		return false;
 	while (next.more)
-		if (!tar_take(&next, BLOCK) || !add_fields(next.extents, 21))
+		if (!tar_take(&next, TAR_BLOCK) || !add_fields(next.extents, 21))
 			return false;
 	return true;
 }
@@ -151,7 +151,7 @@ static bool fits(int64_t stored)
 	return sum == stored;
 }
 
-const char *sparse_finish(const struct header *h, struct tar_entry *e)
+const char *sparse_finish(const struct tar_header *h, struct tar_entry *e)
 {
 	static struct tar_extent whole;
 	bool old = h->type == 'S', lines = !old && map.major == 1 && map.minor == 0;

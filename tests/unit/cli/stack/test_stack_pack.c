@@ -87,9 +87,26 @@ static void the_limit_is_for_all_mounts_together(void **state)
 	assert_non_null(strstr(err.msg, "with b/01, the mounted files of the stack are larger than 8 MiB"));
 }
 
+/* With other bytes, the first deploy after an upgrade would restart each service that has mounted files. */
+static void an_archive_has_the_bytes_of_the_last_release(void **state)
+{
+	CLEAN_BUF struct buf archive = { 0 };
+	char long_name[101] = "";
+	uint8_t hash[SHA256_BYTES];
+
+	(void)state;
+	memset(long_name, 'n', 100);
+	tar_put_entry(&archive, "d", S_IFDIR | 0755, NULL, 0);
+	tar_put_entry(&archive, "d/f", S_IFREG | 0644, "text", 4);
+	tar_put_entry(&archive, long_name, S_IFLNK | 0777, long_name, 100);
+	sha256_hmac("", 0, archive.data, archive.len, hash);
+	assert_memory_equal(hash, "\xbf\x26\x09\xc0", 4);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = { cmocka_unit_test(a_change_renews_one_part),
+		                            cmocka_unit_test(an_archive_has_the_bytes_of_the_last_release),
 		                            cmocka_unit_test(the_limit_is_for_all_mounts_together) };
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

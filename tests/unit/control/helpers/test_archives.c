@@ -142,17 +142,17 @@ static struct buf made;
 static struct tar_entry entry;
 static char said[TAR_WHY];
 
-static void add_header(struct header h, const char *data, size_t n)
+static void add_header(struct tar_header h, const char *data, size_t n)
 {
 	unsigned sum = 0;
 	snprintf(h.size, sizeof(h.size), "%zo", n);
 	memset(h.sum, ' ', sizeof(h.sum));
-	for (size_t i = 0; i < BLOCK; i++)
+	for (size_t i = 0; i < TAR_BLOCK; i++)
 		sum += ((const unsigned char *)&h)[i];
 	snprintf(h.sum, sizeof(h.sum), "%06o", sum);
-	buf_put(&made, &h, BLOCK);
+	buf_put(&made, &h, TAR_BLOCK);
 	buf_put(&made, data, n);
-	while (made.len % BLOCK)
+	while (made.len % TAR_BLOCK)
 		buf_put_u8(&made, 0);
 }
 
@@ -162,7 +162,7 @@ static void add_pax(const char *records)
 	struct buf b = { 0 };
 	for (size_t n; (n = strcspn(records, " ")); records += n + (records[n] == ' '))
 		buf_printf(&b, "%zu %.*s\n", n + 4, (int)n, records);
-	add_header((struct header){ .type = 'x' }, buf_str(&b), b.len);
+	add_header((struct tar_header){ .type = 'x' }, buf_str(&b), b.len);
 	buf_fini(&b);
 }
 
@@ -181,7 +181,7 @@ static int read_first(void)
 	return tar_next(&entry, said);
 }
 
-static const struct header file = { .name = "file", .type = '0', .uid = "1750", .magic = "ustar" };
+static const struct tar_header file = { .name = "file", .type = '0', .uid = "1750", .magic = "ustar" };
 
 static void wrong_records_are_refused(void **state)
 {
@@ -217,7 +217,7 @@ static void wrong_records_are_refused(void **state)
 
 static void headers_mean_what_they_do_in_go(void **state)
 {
-	struct header h = file;
+	struct tar_header h = file;
 	(void)state;
 	add_pax("uid=777");
 	add_pax("linkpath= mtime=-1.25");
@@ -227,7 +227,7 @@ static void headers_mean_what_they_do_in_go(void **state)
 	assert_int_equal(entry.mtime, -2);
 	assert_int_equal(entry.mtime_nsec, 750000000);
 
-	add_header((struct header){ .type = 'x' }, "7 uid=\n8 path=\n", 15);
+	add_header((struct tar_header){ .type = 'x' }, "7 uid=\n8 path=\n", 15);
 	add_header(file, "", 0);
 	assert_int_equal(read_first(), 1);
 	assert_int_equal(entry.uid, 1000);
@@ -248,13 +248,13 @@ static void headers_mean_what_they_do_in_go(void **state)
 	add_header(h, "", 0);
 	assert_int_equal(read_first(), -1);
 
-	add_header((struct header){ .type = 'x' }, "12 path=a\0b\n", 12);
+	add_header((struct tar_header){ .type = 'x' }, "12 path=a\0b\n", 12);
 	add_header(file, "", 0);
 	assert_int_equal(read_first(), -1);
 
-	add_header((struct header){ .name = "with data/", .type = '0' }, "data", 4);
+	add_header((struct tar_header){ .name = "with data/", .type = '0' }, "data", 4);
 	add_header(file, "", 0);
-	buf_put(&made, &(struct header){ 0 }, BLOCK);
+	buf_put(&made, &(struct tar_header){ 0 }, TAR_BLOCK);
 	add_header(file, "", 0);
 	assert_int_equal(read_first(), 1);
 	assert_int_equal(tar_next(&entry, said), 1);
