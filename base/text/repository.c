@@ -7,9 +7,9 @@
 
 #include "base/core/cause.h"
 #include "base/core/mem.h"
+#include "base/text/url.h"
 
 #define MASK "********"
-#define SCHEME_END "://"
 #define CREDENTIAL_NAMES "pass|secret|token|key|sas|credential|header"
 #define SECRET_MIN 4 /* A shorter secret would match parts of many words. */
 #define TOKEN_MIN 12 /* A shorter part of a path or a query is hidden only within its URL. */
@@ -24,14 +24,11 @@ struct host {
 /* An @ after a slash may end a login or be a part of the path. Such a URL gets an empty host at its beginning. */
 static struct host find_host(const char *rest, size_t n)
 {
-	const char *at = memrchr(rest, '@', n);
-	size_t end = 0;
+	struct url url = url_parse_rest(rest, n, URL_WEB);
 
-	while (end < n && !strchr("/?#", rest[end]))
-		end++;
-	if (at && at > rest + end)
+	if (memchr(url.path.p, '@', url.path.n))
 		return (struct host){ 0 };
-	return (struct host){ .begin = at ? (size_t)(at - rest) + 1 : 0, .end = end };
+	return (struct host){ .begin = (size_t)(url.server.p - rest), .end = url.authority.n };
 }
 
 /* Returns the comma with which the parameters of "rclone:REMOTE,NAME=VALUE:PATH" begin, or NULL. */
@@ -59,9 +56,8 @@ char *repository_shown(const char *address)
 
 	CLEAN_BUF struct buf shown = { 0 };
 	const char *path = address;
-	const char *scheme_end = strstr(address, SCHEME_END);
-	if (scheme_end) {
-		const char *rest = scheme_end + strlen(SCHEME_END);
+	const char *rest = url_rest(address);
+	if (rest) {
 		struct host host = find_host(rest, strlen(rest));
 		buf_put(&shown, address, (size_t)(rest - address));
 		if (!host.end)
@@ -72,7 +68,7 @@ char *repository_shown(const char *address)
 	}
 
 	if (starts_with(address, "rest:") && !is_plain_name(path))
-		return xasprintf("%s%s" MASK, buf_str(&shown), scheme_end ? "/" : "rest:");
+		return xasprintf("%s%s" MASK, buf_str(&shown), rest ? "/" : "rest:");
 
 	size_t n = strcspn(path, "?");
 	return xasprintf("%s%.*s%s", buf_str(&shown), (int)n, path, path[n] ? "?" MASK : "");
@@ -153,8 +149,7 @@ void repository_add_secrets(const char *address, struct str_list *secrets)
 	if (parameters)
 		add_variables(parameters, ",:", secrets);
 
-	const char *scheme_end = strstr(address, SCHEME_END);
-	const char *rest = scheme_end ? scheme_end + strlen(SCHEME_END) : address;
+	const char *rest = url_rest(address) ?: address;
 	const char *at = strrchr(rest, '@');
 	if (at)
 		add_login(rest, (size_t)(at - rest), secrets);
@@ -243,12 +238,11 @@ char *repository_mask(const char *text, const struct str_list *secrets)
 	CLEAN_FREE bool *hidden = xcalloc(n + 1, sizeof(*hidden));
 	struct buf masked = { 0 };
 
-	for (size_t i = 0; i < n; i++) {
+	for (size_t i = 0; i < n; i++)
 		for (size_t k = 0; k < secrets->n; k++)
 			hide(hidden, i, i + match(text + i, secrets->v[k]));
-		if (starts_with(text + i, SCHEME_END))
-			hide_in_url(text + i + strlen(SCHEME_END), hidden + i + strlen(SCHEME_END));
-	}
+	for (const char *rest = url_rest(text); rest; rest = url_rest(rest))
+		hide_in_url(rest, hidden + (rest - text));
 
 	for (size_t i = 0; i < n; i++) {
 		if (!hidden[i])

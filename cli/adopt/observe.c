@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/adopt/observe.h"
 
+#include "base/text/url.h"
 #include "cli/core/show.h"
 
 /* ---- machines ---- */
@@ -74,7 +75,7 @@ int observe_hosts(struct adoption *a, struct mesh_err *err)
 {
 	const struct str_list *given = flag_list(a->c, "ssh");
 	const char *url = a->c->args[0];
-	int rc = host_add(a, url + (starts_with(url, "ssh://") ? 6 : 0), err);
+	int rc = host_add(a, url_after(url, "ssh") ?: url, err);
 
 	if (rc)
 		return rc;

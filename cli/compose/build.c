@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/core/mem.h"
+#include "base/text/url.h"
 #include "cli/core/api.h"
 #include "cli/compose/schema.h"
 #include "cli/core/units.h"
@@ -34,7 +35,7 @@ const char *build_image(struct plan *p, const char *service, const struct cv *s)
 
 bool is_address(const char *path)
 {
-	return strstr(path, "://") || !strncmp(path, "git@", 4) || !strncmp(path, "github.com/", 11);
+	return url_rest(path) || !strncmp(path, "git@", 4) || !strncmp(path, "github.com/", 11);
 }
 
 /* Members of build that are passed on under the same name. */

@@ -5,6 +5,7 @@
 
 #include "base/os/fs.h"
 #include "base/os/io.h"
+#include "base/text/url.h"
 #include "cli/commands.h"
 #include "cli/context/store.h"
 #include "cli/core/docker_config.h"
@@ -111,7 +112,7 @@ static int check_and_write(struct cli *c, struct context *x, const char *done, s
 {
 	const char *host = js(x->meta, CONTEXT_HOST);
 
-	if (strncmp(host, "unix://", 7) && strncmp(host, "tcp://", 6) && strncmp(host, "ssh://", 6))
+	if (!url_after(host, "unix") && !url_after(host, "tcp") && !url_after(host, "ssh"))
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "a context needs host=unix:///path, host=tcp://host:port or host=ssh://[user@]host");
 	if (!x->files[1].len != !x->files[2].len)

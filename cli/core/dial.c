@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/core/mem.h"
+#include "base/text/url.h"
 #include "cli/core/ssh.h"
 #include "cli/core/tls.h"
 
@@ -56,25 +57,18 @@ static int connect_unix(const char *path, struct mesh_err *err)
 	return TAKE_FD(fd);
 }
 
-static int connect_tcp(const char *addr, struct mesh_err *err)
+static int connect_tcp(const char *host, struct mesh_err *err)
 {
 	struct addrinfo hints = { .ai_socktype = SOCK_STREAM }, *list = NULL;
-	CLEAN_FREE char *copy = xstrdup(addr);
-	char *slash = strchr(copy, '/');
+	struct url url = url_parse(host, URL_ADDRESS);
+	const char *addr = url.rest.p;
+	CLEAN_FREE char *name = url_part_dup(url.name);
+	CLEAN_FREE char *port = url_part_dup(url.port);
 	int fd = -1, saved = EINVAL;
 
-	if (slash)
-		*slash = 0;
-	char *colon = strrchr(copy, ':');
-	if (!colon)
+	if (!url.port.p)
 		return mesh_fail(err, MESH_E_INVALID, "'tcp://%s' has no port", addr);
-	*colon = 0;
-	char *name = copy;
-	if (*name == '[' && colon > name && colon[-1] == ']') {
-		name++;
-		colon[-1] = 0;
-	}
-	int rc = getaddrinfo(name, colon + 1, &hints, &list);
+	int rc = url.login.p ? EAI_NONAME : getaddrinfo(name, port, &hints, &list);
 	if (rc)
 		return mesh_fail(err, MESH_E_NOT_FOUND, "'%s': %s", addr, gai_strerror(rc));
 	for (struct addrinfo *a = list; a && fd < 0; a = a->ai_next) {
@@ -94,11 +88,13 @@ static int connect_tcp(const char *addr, struct mesh_err *err)
 
 int dial(const char *host, struct mesh_err *err)
 {
-	if (!strncmp(host, "unix://", 7))
-		return connect_unix(host + 7, err);
-	if (!strncmp(host, "tcp://", 6))
-		return connect_tcp(host + 6, err);
-	if (!strncmp(host, "ssh://", 6))
+	const char *path = url_after(host, "unix");
+
+	if (path)
+		return connect_unix(path, err);
+	if (url_after(host, "tcp"))
+		return connect_tcp(host, err);
+	if (url_after(host, "ssh"))
 		return ssh_connect(host, err);
 	if (host[0] == '/')
 		return connect_unix(host, err);
@@ -121,12 +117,12 @@ int dial_lost(const char *host, bool begun, int rc, struct mesh_err *err)
 {
 	if (*tls_reason())
 		return mesh_fail(err, MESH_E_TLS, "The daemon at %s refused this client: %s", host, tls_reason());
-	if (!strncmp(host, "ssh://", 6) && !begun)
+	if (url_after(host, "ssh") && !begun)
 		return mesh_fail(err, MESH_E_CLOSED,
 		                 "No answer from the mesh daemon at %s. Is meshctl installed there, and may this user "
 		                 "use the daemon's socket?",
 		                 host);
-	if (!strncmp(host, "tcp://", 6) && !tls_wanted() && !begun)
+	if (url_after(host, "tcp") && !tls_wanted() && !begun)
 		return mesh_fail(err, MESH_E_CLOSED,
 		                 "The daemon at %s closed the connection. If it wants TLS, set DOCKER_TLS_VERIFY=1 and "
 		                 "DOCKER_CERT_PATH (meshctl user add)",

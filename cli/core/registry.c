@@ -8,6 +8,7 @@
 
 #include "base/text/base64.h"
 #include "base/core/buf.h"
+#include "base/text/url.h"
 #include "cli/core/api.h"
 #include "cli/core/docker_config.h"
 #include "cli/core/program.h"
@@ -26,9 +27,7 @@ char *image_with_tag(const char *image)
 
 static char *host_of(const char *address)
 {
-	const char *host = strstr(address, "://") ? strstr(address, "://") + 3 : address;
-
-	return xstrndup(host, strcspn(host, "/"));
+	return url_part_dup(url_parse(address, URL_ADDRESS).authority);
 }
 
 char *registry_server(const char *address)

@@ -10,6 +10,7 @@
 
 #include "base/core/buf.h"
 #include "base/os/fs.h"
+#include "base/text/url.h"
 #include "cli/core/api.h"
 #include "cli/core/spec.h"
 #include "cli/core/text.h"
@@ -613,16 +614,14 @@ int spec_host(const char *text, char **out, struct mesh_err *err)
 
 int spec_credential(const char *text, json_t **out, struct mesh_err *err)
 {
-	if (!strncmp(text, "config://", 9))
-		*out = json_pack("{s:s,s:s,s:s}", "Config", text + 9, "File", "", "Registry", "");
-	else if (!strncmp(text, "file://", 7))
-		*out = json_pack("{s:s,s:s,s:s}", "Config", "", "File", text + 7, "Registry", "");
-	else if (!strncmp(text, "registry://", 11))
-		*out = json_pack("{s:s,s:s,s:s}", "Config", "", "File", "", "Registry", text + 11);
-	else
+	const char *config = url_after(text, "config"), *file = url_after(text, "file");
+	const char *registry = url_after(text, "registry");
+
+	if (!config && !file && !registry)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "invalid credential spec: value must be prefixed with 'config://', 'file://', or "
 		                 "'registry://'");
+	*out = json_pack("{s:s,s:s,s:s}", "Config", config ?: "", "File", file ?: "", "Registry", registry ?: "");
 	return 0;
 }
 

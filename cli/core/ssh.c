@@ -13,6 +13,7 @@
 #include "base/os/io.h"
 #include "base/core/mem.h"
 #include "base/os/thread.h"
+#include "base/text/url.h"
 #include "cli/commands.h"
 #include "cli/core/dial.h"
 #include "cli/core/program.h"
@@ -24,36 +25,32 @@ static bool only(const char *text, const char *of)
 	return *text && strspn(text, of) == strlen(text);
 }
 
-/* Cuts text at the last c and returns what follows; NULL without one. */
-static char *cut(char *text, char c)
+/* Returns the part of url as a string in copy, which has the same bytes as url. NULL: the part is missing. */
+static char *cut(char *copy, const char *url, struct url_part part)
 {
-	char *at = strrchr(text, c);
+	if (!part.p)
+		return NULL;
 
-	if (at)
-		*at++ = 0;
-	return at;
+	char *text = copy + (part.p - url);
+	text[part.n] = 0;
+	return text;
 }
 
 int ssh_parse(const char *url, struct ssh_call *out, struct mesh_err *err)
 {
 	const char **arg = out->args;
-	size_t n = strcspn(url + 6, "/");
+	struct url parts = url_parse(url, URL_ADDRESS);
 
 	if (strlen(url) >= sizeof(out->text))
 		return mesh_fail(err, MESH_E_INVALID, "unable to parse host: it is too long");
-	snprintf(out->text, sizeof(out->text), "%.*s", (int)n, url + 6);
-	snprintf(out->path, sizeof(out->path), "unix://%s", url + 6 + n);
-	char *host = cut(out->text, '@'), *user = host ? out->text : NULL;
-	host = host ? host : out->text;
-	char *port = *host == '[' && host[strlen(host) - 1] == ']' ? NULL : cut(host, ':');
-	if (*host == '[' && host[strlen(host) - 1] == ']') {
-		host[strlen(host) - 1] = 0;
-		host++;
-	}
+	snprintf(out->text, sizeof(out->text), "%s", url);
+	snprintf(out->path, sizeof(out->path), "unix://%s", parts.path.p);
+	const char *user = cut(out->text, url, parts.login), *host = cut(out->text, url, parts.name);
+	const char *port = cut(out->text, url, parts.port);
 	/* A shell on the other machine reads the path. */
 	bool has_path = strlen(out->path) > strlen("unix:///");
 	if (!only(host, LETTERS ".-_:%") || *host == '-' || (user && (!only(user, LETTERS ".-_+") || *user == '-')) ||
-	    (port && !only(port, "0123456789")) || (has_path && !only(out->path + 7, LETTERS "/.-_")))
+	    (port && !only(port, "0123456789")) || (has_path && !only(parts.path.p, LETTERS "/.-_")))
 		return mesh_fail(err, MESH_E_INVALID, "unable to parse host '%s': use ssh://[user@]host[:port]", url);
 	*arg++ = "ssh";
 	*arg++ = "-oConnectTimeout=30";
@@ -86,7 +83,7 @@ static char shared_dir[] = "/tmp/meshctl-XXXXXX", shared_path[sizeof(shared_dir)
 
 void ssh_share_begin(const char *url)
 {
-	if (strncmp(url, "ssh://", 6) || !mkdtemp(shared_dir))
+	if (!url_after(url, "ssh") || !mkdtemp(shared_dir))
 		return;
 	snprintf(shared_path, sizeof(shared_path), "%s/ssh", shared_dir);
 	setenv(SSH_SHARED, shared_path, 1);

@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "base/core/mem.h"
+#include "base/text/url.h"
 
 #define TARGET_MAX 8192
 
@@ -14,22 +15,16 @@
 
 bool guard_split_host(const char *text, char name[256], unsigned *port)
 {
-	bool six = *text == '[';
-	size_t n = strspn(text + six, six ? "0123456789abcdefABCDEF:."
-	                                  : "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_");
-	const char *rest = text + six + n;
+	struct url url = url_parse(text, URL_ADDRESS);
+	int number = url.port.p ? url_port(&url) : 0;
 
-	if (!n || n > 255 || (six && *rest++ != ']'))
+	if (url.server.n != strlen(text) || !url_host_is_plain(&url) || url.name.n > 255)
 		return false;
-	snprintf(name, 256, "%.*s", (int)n, text + six);
-	*port = 0;
-	if (!*rest)
-		return true;
-	size_t digits = strspn(rest + 1, "0123456789");
-	if (*rest != ':' || !digits || digits > 5 || rest[1 + digits])
+	if (number < 0 || url.port.n > strlen("65535"))
 		return false;
-	*port = (unsigned)atoi(rest + 1);
-	return *port <= UINT16_MAX;
+	snprintf(name, 256, "%.*s", (int)url.name.n, url.name.p);
+	*port = (unsigned)number;
+	return true;
 }
 
 int guard_host(const struct guard_site *site, const char *host, struct mesh_err *err)

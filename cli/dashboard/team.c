@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/text/base64.h"
+#include "base/text/url.h"
 #include "cli/core/tls.h"
 #include "cli/dashboard/dashboard.h"
 
@@ -30,9 +31,9 @@ static int explain_missing(int rc, struct mesh_err *err)
 
 int team_link(struct cli *c, const char *url, const char *user, bool read_only, struct mesh_err *err)
 {
-	const char *rest = strncmp(url, "https://", 8) ? url : url + 8;
-	CLEAN_FREE char *host = xstrndup(rest, strcspn(rest, "/"));
-	CLEAN_FREE char *origin = strstr(rest, "://") ? NULL : origin_of(host);
+	const char *rest = url_after(url, "https") ?: url;
+	CLEAN_FREE char *host = url_part_dup(url_parse(url, URL_ADDRESS).authority);
+	CLEAN_FREE char *origin = url_rest(rest) ? NULL : origin_of(host);
 	JSON_CLEAN answer = NULL;
 
 	if (!origin)

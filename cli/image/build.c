@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "base/os/fs.h"
+#include "base/text/url.h"
 #include "cli/commands.h"
 #include "cli/core/registry.h"
 #include "cli/core/show.h"
@@ -123,7 +124,7 @@ static int open_context(struct cli *c, struct build_context *x, struct mesh_err 
 		return mesh_fail(err, MESH_E_INVALID, "standard input cannot be both the context and the Dockerfile");
 	if (streq(dir, "-"))
 		return build_context_open_stdin(x, file, err);
-	if (access(dir, F_OK) && (strstr(dir, "://") || !strncmp(dir, "git@", 4) || !strncmp(dir, "github.com/", 11)))
+	if (access(dir, F_OK) && (url_rest(dir) || !strncmp(dir, "git@", 4) || !strncmp(dir, "github.com/", 11)))
 		return mesh_fail(
 			err, MESH_E_UNSUPPORTED,
 			"the context %.200s is an address: clone it and name its directory, or pipe an archive "

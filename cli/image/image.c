@@ -10,6 +10,7 @@
 
 #include "base/core/buf.h"
 #include "base/os/fs.h"
+#include "base/text/url.h"
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/image/image.h"
@@ -146,7 +147,7 @@ static bool lend(struct cli *c, int fd, bool quiet, int *rc, struct mesh_err *er
 {
 	struct stat st;
 	char is[FS_IDENTITY];
-	if (strncmp(c->host, "unix://", 7) || fstat(fd, &st) || !S_ISREG(st.st_mode) || lseek(fd, 0, SEEK_CUR))
+	if (!url_after(c->host, "unix") || fstat(fd, &st) || !S_ISREG(st.st_mode) || lseek(fd, 0, SEEK_CUR))
 		return false;
 	fs_identity(&st, is);
 	CLEAN_FREE char *url = xasprintf("/_mesh/images/load?quiet=%d&fd=%d&file=%s", quiet, fd, is);

@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 
 #include "base/os/clock.h"
+#include "base/text/url.h"
 #include "cli/core/api.h"
 #include "cli/core/poller.h"
 #include "cli/core/program.h"
@@ -26,8 +27,7 @@ int remote_parse(const char *text, struct remote *out, struct mesh_err *err)
 {
 	struct ssh_call call = { 0 };
 	const char *user = NULL, *port = NULL, *host = NULL;
-	bool has_scheme = !strncmp(text, "ssh://", 6);
-	CLEAN_FREE char *url = xasprintf("ssh://%s", text + (has_scheme ? 6 : 0));
+	CLEAN_FREE char *url = xasprintf("ssh://%s", url_after(text, "ssh") ?: text);
 
 	if (ssh_parse(url, &call, err) || strlen(call.path) > strlen("unix:///"))
 		return mesh_fail(err, MESH_E_USAGE, "'%s' is no machine: use [user@]host, or [user@]host:port", text);
@@ -56,7 +56,7 @@ char *remote_place(const struct remote *r)
 
 bool remote_is_local(const struct remote *r)
 {
-	return starts_with(r->target, "unix://");
+	return url_after(r->target, "unix");
 }
 
 char *remote_url(const char *target)

@@ -4,6 +4,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "base/text/url.h"
 #include "cli/commands.h"
 #include "cli/core/dial.h"
 #include "cli/core/format.h"
@@ -29,7 +30,7 @@ static json_t *own_answer(const char *cause, const char *text, const char *evide
 
 static json_t *without_daemon(const struct cli *c, int rc, const struct mesh_err *err)
 {
-	const char *path = !strncmp(c->host, "unix://", 7) ? c->host + 7 : *c->host == '/' ? c->host : NULL;
+	const char *path = *c->host == '/' ? c->host : url_after(c->host, "unix");
 
 	if (path && (rc == -EACCES || rc == -EPERM)) {
 		CLEAN_FREE char *join = dial_way_in(path);

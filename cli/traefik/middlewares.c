@@ -2,6 +2,7 @@
 #include "cli/traefik/middlewares.h"
 
 #include "base/spec/routes/htpasswd.h"
+#include "base/text/url.h"
 #include "cli/traefik/proxy.h"
 
 #define STEPS_MAX 64 /* ends a chain that contains itself */
@@ -229,7 +230,7 @@ static void use_forward(const struct use *u)
 	CV_EACH(u->x->labels, it)
 		if (starts_with(it->key, "request.header.") && !streq(it->key, "request.header.x-forwarded-proto"))
 			REFUSE(u, "follows %s, and the front door has the other order", it->key);
-	put_auth_address(u, starts_with(address, "http://") ? address + strlen("http://") : "");
+	put_auth_address(u, url_after(address, "http") ?: "");
 	if (*regex && (*regex != '^' || regex[1 + strspn(regex + 1, WORDS_ALPHANUMERIC "-")]))
 		REFUSE(u, "chooses headers by more than their beginning");
 	if (*regex)

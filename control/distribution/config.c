@@ -9,6 +9,7 @@
 #include "base/os/clock.h"
 #include "base/os/fs.h"
 #include "base/core/mem.h"
+#include "base/text/url.h"
 #include "control/distribution/ref.h"
 
 #define MAX_JSON (4u << 20)
@@ -250,9 +251,7 @@ char *image_auth_as_config(const char *auth)
 char *image_auth_host(const char *address)
 {
 	static const char *const hub[] = { "", "index.docker.io", "registry-1.docker.io", "registry.hub.docker.com" };
-	const char *p = address ? address : "", *scheme = strstr(p, "://");
-	p = scheme ? scheme + 3 : p;
-	char *host = xstrndup(p, strcspn(p, "/"));
+	char *host = url_part_dup(url_parse(address ?: "", URL_ADDRESS).authority);
 	for (size_t i = 0; i < ARRAY_SIZE(hub); i++)
 		if (!strcasecmp(host, hub[i]))
 			str_set(&host, "docker.io");

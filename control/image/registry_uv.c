@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "base/os/fs.h"
+#include "base/text/url.h"
 #include "control/helpers/registry/registry.h"
 
 #define INSECURE_FILE "/etc/mesh/insecure-registries"
@@ -58,7 +59,7 @@ static void add_sources(const struct job *j, struct str_list *args)
 	strs_add(args, "-s");
 	strs_add(args, j->im->dir);
 	for (size_t i = 0; i < mirrors->n && starts_with(j->ref, "docker.io/"); i++) {
-		strs_add(args, is_insecure(strstr(mirrors->v[i], "://") + 3) ? "-I" : "-M");
+		strs_add(args, is_insecure(url_rest(mirrors->v[i])) ? "-I" : "-M");
 		strs_add(args, mirrors->v[i]);
 	}
 }

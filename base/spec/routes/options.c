@@ -9,6 +9,7 @@
 #include "base/net/ip_addr.h"
 #include "base/spec/routes/further.h"
 #include "base/spec/routes/route.h"
+#include "base/text/url.h"
 
 #define DIGITS "0123456789"
 #define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -101,9 +102,9 @@ static bool is_range(const char *s)
 
 static bool is_origin(const char *s)
 {
-	const char *rest = s + strspn(s, WORD ".+");
+	struct url url = url_parse(s, URL_WEB);
 	return streq(s, "*") || streq(s, "null") ||
-	       (rest != s && starts_with(rest, "://") && is_of(rest + 3, WORD ".:[]"));
+	       (url_part_is_of(url.scheme, WORD ".+") && is_of(url.rest.p, WORD ".:[]"));
 }
 
 static bool is_prefix(const char *s)
@@ -113,7 +114,7 @@ static bool is_prefix(const char *s)
 
 static bool is_url(const char *s)
 {
-	return is_of(s, URL) && (*s == '/' || starts_with(s, "http://") || starts_with(s, "https://"));
+	return is_of(s, URL) && (*s == '/' || url_is_http(s));
 }
 
 static bool is_realm(const char *s)
@@ -204,18 +205,17 @@ void door_replace_fini(struct door_replace *r)
 
 int door_auth_url_parse(const char *value, struct door_auth_url *out, struct mesh_err *err)
 {
-	const char *name = starts_with(value, "http://") ? value + strlen("http://") : "";
-	size_t n = strspn(name, WORD), digits = name[n] == ':' ? strspn(name + n + 1, DIGITS) : 0;
-	unsigned long port = digits ? strtoul(name + n + 1, NULL, 10) : 0;
-	const char *rest = name + n + (port ? 1 + digits : 0);
-	*out = (struct door_auth_url){ .port = (uint32_t)port, .target = *rest ? rest : "/" };
-	if (!n || n >= sizeof(out->service) || port > UINT16_MAX || *out->target != '/' || !is_url(value) ||
+	struct url url = url_parse(value, URL_ADDRESS);
+	int port = url_port(&url);
+	bool names_service = !url.login.p && url_part_is_of(url.host, WORD) && url.host.n < sizeof(out->service);
+	*out = (struct door_auth_url){ .port = port > 0 ? (uint32_t)port : 0, .target = url.path.n ? url.path.p : "/" };
+	if (!url_after(value, "http") || !names_service || (url.port.p && port <= 0) || !is_url(value) ||
 	    strchr(value, '#'))
 		return mesh_fail(
 			err, MESH_E_INVALID,
 			"'%.200s' is not http://SERVICE[:PORT][/PATH]: the proxy reaches only services of the cluster",
 			value);
-	memcpy(out->service, name, n);
+	memcpy(out->service, url.host.p, url.host.n);
 	return 0;
 }
 
@@ -241,7 +241,7 @@ static int check_rewrite(const char *value, struct mesh_err *err)
 	CLEAN_REPLACE struct door_replace r = { 0 };
 	if (door_replace_parse(value, &r, err))
 		return MESH_E_INVALID;
-	if (r.permanent || strpbrk(buf_str(&r.to), "?#") || strstr(buf_str(&r.to), "://"))
+	if (r.permanent || strpbrk(buf_str(&r.to), "?#") || url_rest(buf_str(&r.to)))
 		return mesh_fail(err, MESH_E_INVALID, "'%.200s': a rewrite changes only the path: use a redirect",
 		                 value);
 	return 0;

@@ -4,6 +4,7 @@
 #include "base/core/mem.h"
 #include "base/spec/routes/further.h"
 #include "base/spec/routes/options.h"
+#include "base/text/url.h"
 
 #define LOWER "abcdefghijklmnopqrstuvwxyz"
 #define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -79,7 +80,7 @@ static const char *host_fault(const char *host)
 	if (!is_ascii(host))
 		return "write a name with other than English letters in its ASCII form, which begins with xn-- (the "
 		       "program idn2 prints it)";
-	if (strstr(host, "://"))
+	if (url_rest(host))
 		return "give the name alone, without http:// or https://";
 	if (strchr(host, '/'))
 		return "a path belongs in " MD_LABEL_HTTP_PATH;

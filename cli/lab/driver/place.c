@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 
 #include "base/core/mem.h"
+#include "base/text/url.h"
 
 static bool is_netns(const struct lab *l, int node, const char *path)
 {
@@ -25,7 +26,7 @@ static bool is_host(const struct lab *l, int node, const char *host)
 	char sock[LAB_STR];
 
 	lab_socket(l, node, sock);
-	return starts_with(host, "unix://") && streq(host + strlen("unix://"), sock);
+	return url_after(host, "unix") && streq(url_rest(host), sock);
 }
 
 static bool is_of_cluster(const struct lab *l, int node, const char *cluster)

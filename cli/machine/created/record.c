@@ -8,6 +8,7 @@
 
 #include "base/os/fs.h"
 #include "base/core/map.h"
+#include "base/text/url.h"
 #include "cli/core/api.h"
 #include "cli/core/ssh.h"
 #include "cli/machine/driver/enroll.h"
@@ -153,7 +154,7 @@ void record_lend_key(const char *host)
 	JSON_CLEAN book = NULL;
 	struct remote r;
 
-	if (!starts_with(host, "ssh://") || book_read(&book, NULL))
+	if (!url_after(host, "ssh") || book_read(&book, NULL))
 		return;
 	book_remote(record_of_host(book, host), true, &r);
 	remote_options(&r, &args);

@@ -6,6 +6,7 @@
 
 #include "base/os/fs.h"
 #include "base/os/io.h"
+#include "base/text/url.h"
 #include "cli/core/api.h"
 #include "cli/core/program.h"
 #include "cli/stack/checkout/beneath.h"
@@ -101,10 +102,9 @@ static int inside(const void *arg)
 /* Only the repository's own server gets a token, so neither a submodule nor a redirect can ask for it. */
 static void put_token(const char *url, const char *secret, struct buf *config, struct buf *key)
 {
-	const char *host = strstr(url, "://") + 3, *colon = strchr(secret, ':');
+	const char *path = url_parse(url, URL_ADDRESS).path.p, *colon = strchr(secret, ':');
 
-	buf_printf(config, "[credential \"%.*s\"]\nhelper = \"!cat ~/key #\"\n", (int)(strchrnul(host, '/') - url),
-	           url);
+	buf_printf(config, "[credential \"%.*s\"]\nhelper = \"!cat ~/key #\"\n", (int)(path - url), url);
 	if (colon)
 		buf_printf(key, "username=%.*s\npassword=%s\n", (int)(colon - secret), secret, colon + 1);
 	else
@@ -126,7 +126,7 @@ static int configure(const struct sandbox *s, const json_t *job, struct mesh_err
 	CLEAN_BUF struct buf config = { 0 }, key = { 0 };
 
 	buf_printf(&config, "%s%s\n", settings, *hosts ? "yes" : "accept-new");
-	if (*secret && (starts_with(url, "https://") || starts_with(url, "http://")))
+	if (*secret && url_is_http(url))
 		put_token(url, secret, &config, &key);
 	else if (*secret)
 		put_ssh_key(secret, &key);
@@ -166,7 +166,7 @@ static int explain(const char *errors, struct mesh_err *err)
 int git_fetch(const json_t *job, bool files, json_t *result, struct mesh_err *err)
 {
 	const char *url = js(job, "URL");
-	const char *local = starts_with(url, "file://") ? url + strlen("file://") : *url == '/' ? url : NULL;
+	const char *local = *url == '/' ? url : url_after(url, "file");
 	const struct fetch f = { local ? "file://" SANDBOX_SHARED : url, js(job, "Branch"), files };
 	struct sandbox s;
 

@@ -7,6 +7,7 @@
 
 #include "base/core/mem.h"
 #include "base/text/path.h"
+#include "base/text/url.h"
 #include "base/text/utf8.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/model/json.h"
@@ -15,7 +16,6 @@
 #define SOCKET_PATH_MAX 107
 #define MOUNTPOINT_MAX 511 /* what struct oci_volume takes */
 #define WORDS_MAX 300
-#define HOST_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
 /* Docker reads keys in any case, and plugins rely on that. */
 static json_t *member(json_t *o, const char *name)
@@ -51,30 +51,25 @@ static bool copy_text(char to[256], const char *text)
 }
 
 /* A path after the port is ignored. */
-static bool parse_host(const char *at, struct plugin_address *out)
+static bool parse_host(const char *text, struct plugin_address *out)
 {
-	bool v6 = *at == '[';
-	size_t n = strspn(at + v6, v6 ? "0123456789abcdefABCDEF:." : HOST_CHARS);
-	const char *rest = at + v6 + n;
-	unsigned long port = out->tls ? 443 : 80;
-	if (!n || n >= sizeof(out->host) || (v6 && *rest++ != ']'))
+	struct url url = url_parse(text, URL_ADDRESS);
+	int usual_port = out->tls ? 443 : 80;
+	int port = url.port.p ? url_port(&url) : usual_port;
+	if (url.login.p || !url_host_is_plain(&url) || url.name.n >= sizeof(out->host) || port <= 0)
 		return false;
-	memcpy(out->host, at + v6, n);
-	if (*rest == ':') {
-		port = strtoul(++rest, NULL, 10);
-		rest += strspn(rest, "0123456789");
-	}
+	memcpy(out->host, url.name.p, url.name.n);
 	out->port = (uint16_t)port;
-	return port && port <= UINT16_MAX && (!*rest || *rest == '/');
+	return true;
 }
 
 static int parse_url(const char *url, struct plugin_address *out, struct mesh_err *err)
 {
-	out->tls = starts_with(url, "https://");
-	if (starts_with(url, "unix:///") && strlen(url + 7) <= SOCKET_PATH_MAX && copy_text(out->host, url + 7))
+	const char *path = url_after(url, "unix");
+	out->tls = url_after(url, "https");
+	if (path && *path == '/' && strlen(path) <= SOCKET_PATH_MAX && copy_text(out->host, path))
 		return 0;
-	if ((out->tls || starts_with(url, "tcp://") || starts_with(url, "http://")) &&
-	    parse_host(strchr(url, ':') + 3, out))
+	if ((url_is_http(url) || url_after(url, "tcp")) && parse_host(url, out))
 		return 0;
 	return mesh_fail(err, MESH_E_INVALID,
 	                 "the address must be unix:///PATH (at most %d bytes), tcp://HOST:PORT or https://HOST:PORT",

@@ -4,6 +4,7 @@
 #include "base/text/base64.h"
 #include "base/core/mem.h"
 #include "base/core/sha256.h"
+#include "base/text/url.h"
 #include "control/model/objects/cluster.h"
 
 #define TEXT_MAX 1024
@@ -45,7 +46,7 @@ int ticket_sign(const struct md_cluster *c, const struct ticket *t, char **out, 
 	struct buf b = { 0 };
 	if (!user && !streq(t->user, ""))
 		return mesh_fail(err, MESH_E_NOT_FOUND, "no such user: %.64s (meshctl user add)", t->user);
-	if (!t->dashboard || strlen(t->dashboard) > TICKET_DASHBOARD_MAX || !starts_with(t->dashboard, "https://"))
+	if (!t->dashboard || strlen(t->dashboard) > TICKET_DASHBOARD_MAX || !url_after(t->dashboard, "https"))
 		return mesh_fail(err, MESH_E_INVALID, "Dashboard must be an address such as https://HOST:PORT");
 	own.read_only |= user && user->read_only;
 	sch_encode(&ticket_schema, &own, &b);

@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 
+#include "base/text/url.h"
 #include "control/api/common/push.h"
 #include "control/manager/store/secret_text.h"
 
@@ -11,25 +12,22 @@
 #define ZERO_WIDTH_SPACE "\u200b"
 
 /* Is the URL's part before its path "[LOGIN@]HOST[:PORT]"? A password with a slash ends that part early. */
-static bool has_host(const char *url)
+static bool has_host(const char *text)
 {
-	const char *begin = strstr(url, "://") + 3;
-	CLEAN_FREE char *part = xstrndup(begin, strcspn(begin, "/?#"));
-	const char *at = strchr(part, '@'), *host = at ? at + 1 : part;
-	const char *colon = strchr(strchr(host, ']') ?: host, ':');
-	char *end;
+	struct url url = url_parse(text, URL_WEB);
+	CLEAN_FREE char *host = url_part_dup(url.host);
 
-	if (!*host || host == colon || strchr(host, '@'))
+	if (url.login.p && memchr(url.login.p, '@', url.login.n))
 		return false;
-	if (!colon || !colon[1])
-		return true;
-	return isdigit((unsigned char)colon[1]) && strtoul(colon + 1, &end, 10) - 1 < UINT16_MAX && !*end;
+	if (!*host || strchr(strchr(host, ']') ?: host, ':'))
+		return false;
+	return !url.port.n || url_port(&url) > 0;
 }
 
 int notice_check(const struct store *s, const struct md_notify *n, struct mesh_err *err)
 {
 	const char *url = n->url ?: "";
-	bool valid = (starts_with(url, "https://") || starts_with(url, "http://")) && strlen(url) <= 4096;
+	bool valid = url_is_http(url) && strlen(url) <= 4096;
 	for (const char *p = url; *p; p++)
 		valid = valid && *p != ' ' && !iscntrl((unsigned char)*p);
 	int rc = secret_text_check(s, n->secret, err);
@@ -93,7 +91,6 @@ void notice_put_text(struct buf *out, const char *text)
 
 char *notice_origin(const char *url)
 {
-	const char *begin = strstr(url, "://") + 3, *end = begin + strcspn(begin, "/?#");
-	const char *at = memrchr(begin, '@', (size_t)(end - begin)), *host = at ? at + 1 : begin;
-	return xasprintf("%.*s%.*s", (int)(begin - url), url, (int)(end - host), host);
+	struct url parts = url_parse(url, URL_WEB);
+	return xasprintf("%.*s%.*s", (int)(parts.rest.p - url), url, (int)parts.server.n, parts.server.p);
 }

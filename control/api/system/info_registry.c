@@ -2,6 +2,7 @@
 #include "control/api/system/info_registry.h"
 
 #include "base/core/mem.h"
+#include "base/text/url.h"
 
 #define DOCKER_HUB "docker.io"
 
@@ -20,8 +21,8 @@ static void write_mirrors(struct jw *w, struct api *a)
 static void write_variable(struct jw *w, const char *key, const char *name, const char *other_name)
 {
 	const char *value = getenv(streq(getenv(name), "") ? other_name : name);
-	const char *at = value ? strrchr(value, '@') : NULL, *scheme = at ? strstr(value, "://") : NULL;
-	int kept = scheme && scheme < at ? (int)(scheme + 3 - value) : 0;
+	const char *at = value ? strrchr(value, '@') : NULL, *rest = at ? url_rest(value) : NULL;
+	int kept = rest && rest <= at ? (int)(rest - value) : 0;
 	CLEAN_FREE char *hidden = at ? xasprintf("%.*sxxxxx:xxxxx%s", kept, value, at) : NULL;
 	jw_kstr(w, key, hidden ? hidden : value ? value : "");
 }

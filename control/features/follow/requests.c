@@ -6,6 +6,7 @@
 #include "base/os/clock.h"
 #include "base/spec/shipped.h"
 #include "base/text/path.h"
+#include "base/text/url.h"
 #include "control/api/common/notice.h"
 #include "control/manager/store/secret_text.h"
 #include "control/model/objects/levels.h"
@@ -29,15 +30,10 @@ static bool is_free_of(const char *text, const char *forbidden)
 	return true;
 }
 
-static bool is_http(const char *url)
-{
-	return starts_with(url, "https://") || starts_with(url, "http://");
-}
-
 /* Returns true for the form "[USER@]HOST:PATH". */
 static bool is_scp_like(const char *url)
 {
-	if (*url == '-' || strstr(url, "://"))
+	if (*url == '-' || url_rest(url))
 		return false;
 
 	const char *host_end = url + strspn(url, NAME_CHARACTERS "@");
@@ -54,19 +50,18 @@ static bool is_scp_like(const char *url)
 /* The URL must have a scheme. With HTTP a user name alone counts as a login, because it may be a token. */
 static bool has_login(const char *url)
 {
-	const char *authority = strstr(url, "://") + strlen("://");
-	bool has_user = authority[strcspn(authority, "@/")] == '@';
-	if (!has_user)
+	const char *login = url_parse(url, URL_ADDRESS).login.p;
+	if (!login)
 		return false;
 
-	bool has_password = authority[strcspn(authority, ":@")] == ':';
-	return has_password || is_http(url);
+	bool has_password = login[strcspn(login, ":@")] == ':';
+	return has_password || url_is_http(url);
 }
 
 static int check_url(const char *url, struct mesh_err *err)
 {
-	bool remote = is_http(url) || starts_with(url, "ssh://") || starts_with(url, "git://");
-	bool local = *url == '/' || starts_with(url, "file:///");
+	bool remote = url_is_http(url) || url_after(url, "ssh") || url_after(url, "git");
+	bool local = *(url_after(url, "file") ?: url) == '/';
 	bool supported = remote || local || is_scp_like(url);
 
 	if (!supported || !is_free_of(url, "\"\\"))

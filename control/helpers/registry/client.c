@@ -9,6 +9,7 @@
 #include "base/net/http.h"
 #include "base/core/mem.h"
 #include "base/core/version.h"
+#include "base/text/url.h"
 
 #define MAX_ANSWER (1u << 20)
 #define MAX_REFUSAL (16u << 10)
@@ -45,10 +46,10 @@ static void drop_token(struct client *c)
 static void server_init(struct client *c)
 {
 	const struct mirror *m = at_mirror(c) ? &c->config->mirrors[c->passed] : NULL;
-	const char *scheme = m ? strstr(m->url, "://") : NULL, *host = scheme ? scheme + 3 : c->registry;
-	c->prefix = host + strcspn(host, "/");
-	snprintf(c->host, sizeof(c->host), "%.*s", (int)(c->prefix - host), host);
-	c->plain = m && starts_with(m->url, "http://");
+	struct url url = url_parse(m && url_rest(m->url) ? m->url : c->registry, URL_ADDRESS);
+	c->prefix = url.path.p;
+	snprintf(c->host, sizeof(c->host), "%.*s", (int)url.authority.n, url.authority.p);
+	c->plain = m && url_after(m->url, "http");
 	c->insecure = m ? m->insecure || c->plain : c->config->insecure;
 	c->reached = c->withheld = false;
 	c->scheme = CHALLENGE_NONE;

@@ -14,6 +14,7 @@
 #include "base/os/fs.h"
 #include "base/core/mem.h"
 #include "base/core/version.h"
+#include "base/text/url.h"
 #include "control/image/images.h"
 #include "control/meshd/config/config_file.h"
 #include "control/model/objects/node.h"
@@ -232,7 +233,7 @@ static int take_keep_images(struct options *o, const char *text, struct mesh_err
 static int take_mirror(struct options *o, const char *text, struct mesh_err *err)
 {
 	static const char good[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_~:/[]";
-	const char *host = starts_with(text, "https://") ? text + 8 : starts_with(text, "http://") ? text + 7 : "";
+	const char *host = url_is_http(text) ? url_rest(text) : "";
 	size_t n = strlen(text);
 	if (strchr(text, '@')) /* the text is not shown, since it has a password */
 		return mesh_fail(err, MESH_E_USAGE, "--registry-mirror: must not have a user or a password");

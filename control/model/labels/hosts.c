@@ -6,6 +6,7 @@
 
 #include "base/core/mem.h"
 #include "base/net/ip_addr.h"
+#include "base/text/url.h"
 #include "control/model/labels/labels.h"
 #include "dataplane/state/policy.h"
 
@@ -27,7 +28,7 @@ bool md_is_host_rule(const char *part)
 
 int md_host_check_form(const char *part, struct mesh_err *err)
 {
-	if (strstr(part, "://"))
+	if (url_rest(part))
 		return mesh_fail(err, MESH_E_INVALID, "write " MD_HOST_PREFIX "NAME:PORT, not a URL");
 	if (is_host_rule_in_any_case(part) && !starts_with(part, MD_HOST_PREFIX))
 		return mesh_fail(err, MESH_E_INVALID, "write '" MD_HOST_PREFIX "' in lower case");

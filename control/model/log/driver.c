@@ -7,6 +7,7 @@
 
 #include "base/os/clock.h"
 #include "base/core/mem.h"
+#include "base/text/url.h"
 #include "control/model/log/source.h"
 
 #define UNIX_PATH_BYTES 107
@@ -116,23 +117,18 @@ static int take_count(const struct md_driver *d, const char *key, int *out, stru
 /* ---- addresses ---- */
 
 /* "host", "host:514", "[::1]:514", ":514". The host and port that are left out stay as they are in r. */
-static bool take_host(const char *text, struct md_log_receiver *r)
+static bool take_host(const struct url *url, struct md_log_receiver *r)
 {
-	bool brackets = *text == '[';
-	const char *host = text + brackets;
-	size_t n = 0;
+	CLEAN_FREE char *given_port = url_part_dup(url->port);
 	int port = r->port;
-	while (isalnum((unsigned char)host[n]) || (host[n] && strchr(brackets ? ".:%-_" : ".-_", host[n])))
-		n++;
-	if (n >= sizeof(r->host) || (brackets && host[n] != ']'))
+	if (url->login.p || url->path.n > strlen("/") || url->name.n >= sizeof(r->host))
 		return false;
-	CLEAN_FREE char *rest = xstrdup(host + n + brackets);
-	if (*rest && rest[strlen(rest) - 1] == '/')
-		rest[strlen(rest) - 1] = 0;
-	if (*rest && (*rest != ':' || !is_number(rest + 1, 1, 65535, &port)))
+	if (url->name.n && !url_part_is_of(url->name, url->bracketed ? URL_NAME_CHARS ":%" : URL_NAME_CHARS))
 		return false;
-	if (n)
-		snprintf(r->host, sizeof(r->host), "%.*s", (int)n, host);
+	if (url->port.p && !is_number(given_port, 1, 65535, &port))
+		return false;
+	if (url->name.n)
+		snprintf(r->host, sizeof(r->host), "%.*s", (int)url->name.n, url->name.p);
 	r->port = (uint16_t)port;
 	return port != 0;
 }
@@ -140,16 +136,16 @@ static bool take_host(const char *text, struct md_log_receiver *r)
 /* schemes: in the order of enum md_log_transport, with "-" for those that the driver does not have. */
 static bool take_address(const char *text, const char *schemes, struct md_log_receiver *r)
 {
-	const char *rest = strstr(text, "://");
-	CLEAN_FREE char *scheme = xstrndup(text, rest ? (size_t)(rest - text) : 0);
+	struct url url = url_parse(text, URL_ADDRESS);
+	const char *rest = url.rest.p;
+	CLEAN_FREE char *scheme = url_part_dup(url.scheme);
 	int transport = word_index(schemes, scheme);
-	if (!rest || transport < 0 || *scheme == '-')
+	if (!url.scheme.p || transport < 0 || *scheme == '-')
 		return false;
-	rest += 3;
 	r->transport = (enum md_log_transport)transport;
 	strcpy(r->host, "127.0.0.1");
 	if (r->transport < MD_LOG_UNIX)
-		return take_host(rest, r);
+		return take_host(&url, r);
 	snprintf(r->host, sizeof(r->host), "%s", rest);
 	return rest[0] == '/' && rest[1] && strlen(rest) <= UNIX_PATH_BYTES;
 }
@@ -211,7 +207,7 @@ static int parse_gelf(const struct md_driver *d, struct md_log_receiver *r, stru
 static int parse_fluentd(const struct md_driver *d, struct md_log_receiver *r, struct mesh_err *err)
 {
 	const char *given = option(d, "fluentd-address");
-	CLEAN_FREE char *address = xasprintf("%s%s", strstr(given, "://") ? "" : "tcp://", given);
+	CLEAN_FREE char *address = xasprintf("%s%s", url_rest(given) ? "" : "tcp://", given);
 	bool async;
 	int tries;
 	r->port = 24224;

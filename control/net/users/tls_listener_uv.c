@@ -12,6 +12,7 @@
 #include "base/os/clock.h"
 #include "base/os/log.h"
 #include "base/core/map.h"
+#include "base/text/url.h"
 #include "control/net/net.h"
 #include "control/net/tls_process.h"
 #include "control/net/tls_relay.h"
@@ -280,11 +281,10 @@ int tls_listener_parse(const char *url, bool *plain, struct sockaddr_storage *ou
 {
 	char host[256];
 	uint16_t port;
-	const char *at = strstr(url, "://");
-	*plain = starts_with(url, "http://");
+	*plain = url_after(url, "http");
 	*out = (struct sockaddr_storage){ 0 };
-	if ((!*plain && !starts_with(url, "tcp://")) ||
-	    net_addr_parse(at + 3, *plain ? 2375 : 2376, host, sizeof(host), &port, NULL) ||
+	if ((!*plain && !url_after(url, "tcp")) ||
+	    net_addr_parse(url_rest(url), *plain ? 2375 : 2376, host, sizeof(host), &port, NULL) ||
 	    (uv_ip4_addr(host, port, (struct sockaddr_in *)out) && uv_ip6_addr(host, port, (struct sockaddr_in6 *)out)))
 		return mesh_fail(err, MESH_E_USAGE,
 		                 "--api '%s': must be tcp://ADDR:PORT, with an address of this machine or 0.0.0.0",

@@ -2,6 +2,7 @@
 #include "control/features/door/certs/requests.h"
 
 #include "base/spec/routes/route.h"
+#include "base/text/url.h"
 #include "control/features/door/certs/cover.h"
 #include "control/features/door/certs/dns.h"
 #include "control/features/door/certs/stored.h"
@@ -10,7 +11,6 @@
 #include "control/model/objects/secret.h"
 
 #define ALNUM "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
-#define HTTPS "https://"
 #define TEXT_MAX 400
 #define ROOT_MAX 100000
 
@@ -25,7 +25,8 @@ static bool consists_of(const char *text, const char *allowed)
 
 static bool is_directory(const char *url)
 {
-	return starts_with(url, HTTPS) && !strchr(":/", url[strlen(HTTPS)]) && consists_of(url, ALNUM "-._~:/[]%?=&+");
+	const char *rest = url_after(url, "https");
+	return rest && !strchr(":/", *rest) && consists_of(url, ALNUM "-._~:/[]%?=&+");
 }
 
 static bool is_email(const char *text)

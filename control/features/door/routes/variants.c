@@ -2,6 +2,7 @@
 #include "control/features/door/routes/variants.h"
 
 #include "base/spec/secret_labels.h"
+#include "base/text/url.h"
 #include "control/features/door/certs/own.h"
 #include "control/features/door/routes/clash.h"
 #include "control/features/door/routes/rank.h"
@@ -187,7 +188,7 @@ char *route_login_url(const struct store *s, const struct str_map *labels, const
 	const char *stack = smap_get(labels, MD_LABEL_STACK);
 	if (!stack || door_auth_url_parse(value, &url, NULL) || store_by_name(s, STORE_SERVICE, url.service))
 		return xstrdup(value);
-	return xasprintf("http://%s_%s", stack, value + strlen("http://"));
+	return xasprintf("http://%s_%s", stack, url_rest(value));
 }
 
 /* The names of secrets and services are relative to a stack, and the variant may belong to another one. */
