@@ -25,7 +25,7 @@ FLOWS = 1024
 @pytest.fixture(scope="module")
 def released() -> str:
     try:
-        return str(built("0.2.0") / "meshd")
+        return str(built() / "meshd")
     except LookupError as e:
         pytest.skip(str(e))
 

@@ -1,23 +1,22 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Builds an earlier release from the history, once."""
+"""Builds the last release from the history, once. No earlier one works together with this version."""
 import os
 import subprocess
 from pathlib import Path
 
 from meshlab import BUILD, ROOT, run
 
-COMMITS = {"0.2.0": "56a4252", "0.4.0": "e356c543"}
-LAST_RELEASE = "0.4.0"
+LAST_RELEASE, COMMIT = "0.5.0", "cdb616ca"
 
 
-def built(version: str) -> Path:
+def built() -> Path:
     """Returns the folder of its programs. Raises LookupError if the checkout lacks its commit."""
-    tree = Path(BUILD, "release", COMMITS[version])
+    tree = Path(BUILD, "release", COMMIT)
     tree.mkdir(parents=True, exist_ok=True)
-    if subprocess.run(["git", "-C", ROOT, "cat-file", "-e", COMMITS[version]], capture_output=True).returncode:
-        raise LookupError(f"this checkout lacks the commit {COMMITS[version]} of version {version}")
+    if subprocess.run(["git", "-C", ROOT, "cat-file", "-e", COMMIT], capture_output=True).returncode:
+        raise LookupError(f"this checkout lacks the commit {COMMIT} of version {LAST_RELEASE}")
 
-    # Version 0.2.0 makes each warning an error, and later compilers have new ones.
-    script = '[ -e Makefile ] || git -C "$0" archive "$1" | tar -x; make -j"$(nproc)" CFLAGS="-O0 -w" VERSION="$2" all'
-    run("env", "-C", tree, "flock", ".", "sh", "-ec", script, ROOT, COMMITS[version], version, env={"PATH": os.environ["PATH"]}, timeout=900)
+    # Its own default is a plain `clang`, which need not be installed.
+    script = '[ -e Makefile ] || git -C "$0" archive "$1" | tar -x; make -j"$(nproc)" CLANG=clang-22 CFLAGS="-O0 -w" VERSION="$2" all'
+    run("env", "-C", tree, "flock", ".", "sh", "-ec", script, ROOT, COMMIT, LAST_RELEASE, env={"PATH": os.environ["PATH"]}, timeout=900)
     return tree / "build"

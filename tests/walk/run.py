@@ -10,7 +10,7 @@ from pathlib import Path
 
 from machines import Network
 from meshlab import BUILD, wait_for
-from released import LAST_RELEASE, built
+from released import built
 
 from . import leftovers, notices, traffic
 from .computer import Computer
@@ -119,6 +119,7 @@ class Walk:
         w = self.w
         requests, now = w.clients.requests[self.judged_requests:], w.site.now()
         absent = {name for p in w.projects.values() if not p.deployed for name in p.stack.full_names(p.stack.replicas)}
+        w.old_leads = w.old_leads and w.has_old_leader()
         w.violations += traffic.violations(requests, w.harmed | absent)
         notices.check_alarms(w, self.judged_until)
         self.judged_requests, self.judged_until = self.judged_requests + len(requests), now
@@ -136,7 +137,7 @@ class Walk:
         w, began, stuck = self.w, self.w.site.now(), False
         self.say(f"{began:5.0f} s  {title}")
         w.user.note(title)
-        w.group, w.harmed = group, set()
+        w.group, w.harmed, w.old_leads = group, set(), w.has_old_leader()
         troubled: set[str] = set()
         try:
             action()
@@ -190,7 +191,7 @@ class Walk:
 
 def walk(plan: Plan, known: list[KnownFault], evidence: Path, say: Callable[[str], None], programs: Path = Path(BUILD)) -> Outcome:
     """programs is the build under test. A walk that has met a fault leaves logs and lists in the folder evidence."""
-    first = built(LAST_RELEASE) if any(step.kind == "upgrade" for step in plan.steps) else programs
+    first = built() if any(step.kind == "upgrade" for step in plan.steps) else programs
     with Network() as network:
         site = Site(network, plan, first)
         one = Walk(World(plan, site, programs, known), say)

@@ -1,13 +1,20 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The walk's properties see each kind of error, and accept what is right."""
 from dataclasses import replace
+from pathlib import Path
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pytest
 
 from . import leftovers, traffic
 from .pairs import WORDS
-from .plan import draw
+from .plan import Plan, Step, draw
 from .rows import Rows
+from .run import Walk
 from .stacks import Stack
-from .violations import KNOWN, Violation, parse_known
+from .violations import KNOWN, OLD_LEADER, Violation, parse_known
+from .world import World
 
 SHOP = Stack("shop", ("policies", "volumes", "members"))
 CALLS = {call.name: call for call in SHOP.calls()}
@@ -99,7 +106,25 @@ def test_a_known_fault_explains_only_its_own_violations() -> None:
     assert not fault.explains(replace(violation, text="502: refused"), {"drain", "pods"})
 
 
+@pytest.mark.parametrize("leaders, text, excused", [
+    (["old", "old"], "kv has lost row 1", True), (["old", "old"], "db has lost row 1", False),
+    (["new", "new"], "kv has lost row 1", False), (["old", "new"], "kv has lost row 1", False),
+    (["new", "old"], "kv has lost row 1", False), (["old", "nobody"], "kv has lost row 1", False)])
+def test_a_fault_of_the_last_release_is_excused_only_while_that_leads(monkeypatch: pytest.MonkeyPatch, leaders: list[str], text: str, excused: bool) -> None:
+    """leaders has the leader before and after the step."""
+    site = Mock(nodes=[SimpleNamespace(name=name, build=Path(name)) for name in ("old", "new")], now=lambda: 0.0, webhook=Mock(requests=[]))
+    known = parse_known([f"members share  data  {OLD_LEADER}, drain  kv has lost"])
+    monkeypatch.setattr("walk.world.Clients", lambda site, stacks: Mock(requests=[]))
+    w = World(Plan(1, (), (), (), ()), site, Path("new"), known)
+    w.user = Mock(table=Mock(side_effect=[[{"Hostname": name, "ManagerStatus": "Leader"}] for name in leaders]))
+    monkeypatch.setattr("walk.run.settle", lambda w: None)
+
+    walk = Walk(w, print)
+    assert walk.stage("drain", [Step("drain")], lambda: w.report("data", text)) == excused
+    assert (walk.outcome.known, walk.outcome.faults) == ((["members share"], []) if excused else ([], [Violation("data", text)]))
+
+
 def test_the_known_faults_name_what_is_drawn() -> None:
-    drawn = {*WORDS, *(step.how for seed in range(50) for step in draw(seed, 30).steps)}
+    drawn = {OLD_LEADER, *WORDS, *(step.how for seed in range(50) for step in draw(seed, 30).steps)}
     for fault in parse_known(KNOWN.read_text().splitlines()):
         assert set().union(*fault.circumstances) <= drawn, fault.name

@@ -5,7 +5,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
+from released import LAST_RELEASE
+
 KNOWN = Path(__file__).with_name("known.txt")
+OLD_LEADER = f"{LAST_RELEASE} leads"  # a circumstance in known.txt
 
 
 @dataclass(frozen=True)

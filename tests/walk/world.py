@@ -17,7 +17,7 @@ from .site import Site
 from .stacks import Edits, Stack
 from .traffic import EVERYTHING
 from .user import Typed, User, Verdict, finding_line
-from .violations import KnownFault, Violation
+from .violations import OLD_LEADER, KnownFault, Violation
 
 
 @dataclass
@@ -60,6 +60,7 @@ class World:
         self.spare: Computer | None = None  # the machine of the last drill
 
         self.group: list[Step] = []
+        self.old_leads = False  # The last release has led whenever the walk asked during this group.
         self.harmed: set[str] = set()
         self.orders: list[tuple[str, str]] = []  # those that tasks may still have
         self.troubles: list[Trouble] = []
@@ -102,9 +103,9 @@ class World:
         return typed.status == 0
 
     def write_file(self, project: Project) -> None:
-        """Makes the checkout at the desk. In some, an empty file makes git keep the folder, which the last release could not deploy."""
+        """Makes the checkout at the desk. In some, an empty file makes git keep the folder."""
         checkout = self.site.desk.folder / project.directory[1:]
-        has_folder = project.stack.variant % 4 == 0 and self.site.desk.build == self.build
+        has_folder = project.stack.variant % 4 == 0
         with self.lock:
             checkout.mkdir(parents=True, exist_ok=True)
             if has_folder:
@@ -129,11 +130,7 @@ class World:
         """`why` is right to warn of the calls that guests keep trying in vain. The walk also goes on under a warning that is known to be wrong."""
         known = {fault.name for fault in self.known if fault.explains(Violation("warning", finding), self.circumstances())}
         self.known_warnings |= known
-        return bool(known or re.match(r"\S+_guest: policy: ", finding)) or self.awaits_lookup(finding) or self.awaits_upgrade(finding)
-
-    def awaits_upgrade(self, finding: str) -> bool:
-        """Members keep their own copies of one volume only when all managers run 0.5.0. Until then, `why` warns of them."""
-        return "_kv: split-volume: " in finding and any(node.build != self.build for node in self.site.nodes)
+        return bool(known or re.match(r"\S+_guest: policy: ", finding)) or self.awaits_lookup(finding)
 
     def awaits_lookup(self, finding: str) -> bool:
         """Only a task's lookup shows a node that its name server is back."""
@@ -144,7 +141,12 @@ class World:
     def warnings(self, verdict: Verdict) -> list[Any]:
         return [f for f in verdict.warnings if not self.is_expected(finding_line(f))]
 
+    def has_old_leader(self) -> bool:
+        """False also if no leader is known."""
+        old = {node.name for node in self.site.nodes if node.build != self.build}
+        return bool(old) and any(row["ManagerStatus"] == "Leader" and row["Hostname"] in old for row in self.user.table("node", "ls"))
+
     def circumstances(self, stack: str = "") -> set[str]:
-        """The present steps, and the features of that stack or of all."""
-        return {*(word for step in self.group for word in (step.kind, step.how)),
+        """The present steps, who leads, and the features of that stack or of all."""
+        return {*(word for step in self.group for word in (step.kind, step.how)), *[OLD_LEADER] * self.old_leads,
                 *(feature for s in self.plan.stacks if stack in ("", s.name) for feature in features_of(self.plan, s))}
