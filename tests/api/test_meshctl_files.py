@@ -280,13 +280,3 @@ def test_stacks_through_a_proxy_that_passes_only_dockers_routes(daemon: Fake) ->
     requests = run(daemon, "stack deploy -d --resolve-image never -c - st", "services: {app: {image: 'app:1'}}")[1]
     assert "/services/create" in [r.path for r in requests]
     assert "Removing service" in run(daemon, "stack rm st")[0]
-
-
-@pytest.mark.parametrize("password, version, refused", [("k7$Qm2-x", "0.3.0+1", True), ("k7$Qm2-x", "0.3.1+1", False), ("'k7$Qm2-x'", "0.3.0+1", False)])
-def test_a_password_that_was_cut_waits_for_new_managers(daemon: Fake, password: str, version: str, refused: bool) -> None:
-    nodes = [{"Description": {"Hostname": "worker", "Engine": {"EngineVersion": "0.3.0"}}},
-             {"Description": {"Hostname": "n2", "Engine": {"EngineVersion": version}}, "ManagerStatus": {"Leader": False}}]
-    daemon.answer = lambda method, path, query: (200, nodes if path == "/nodes" else {})
-    p, requests = daemon.run([MESHCTL, "backup", "configure", "--env-file", "-"], f"RESTIC_PASSWORD={password}\n")
-    assert bool(p.returncode) == ("manager n2 is older" in p.stderr) == refused and "Qm2" not in p.stderr
-    assert any(r.method == "POST" for r in requests) != refused

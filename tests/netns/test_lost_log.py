@@ -25,7 +25,7 @@ def newest_segment(lab: Any, k: int) -> str:
 
 
 def test_one_of_three_joins_again(fresh_lab: Any) -> None:
-    """MESHD_BEFORE can name an earlier release for the other two. With autolock, data.key has the manager's certificate."""
+    """MESHD_BEFORE can name the last release for the other two. With autolock, data.key has the manager's certificate."""
     lab = fresh_lab(nodes=3, managers=3, images=False, env={"MESHD": os.environ.get("MESHD_BEFORE", MESHD)})
     lab.env["MESHD"] = MESHD
     lab.verb("stop", 3)

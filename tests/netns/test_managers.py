@@ -14,10 +14,11 @@ from meshlab import BUILD, IMAGE, MESHCTL, MESHD, ROOT, SLOW, wait_for
 
 pytestmark = pytest.mark.any_plane
 
-# A daemon that does not understand what the latest release stores. MESHD_BEFORE can name one of an earlier release.
-BEFORE = os.environ.get("MESHD_BEFORE", os.path.join(BUILD, "before", "meshd"))
+# Only their levels differ from that of the ordinary daemon: the one before 0.5.0's, and the next one.
+BEFORE, AFTER = (os.path.join(BUILD, name, "meshd") for name in ("before", "after"))
 with open(os.path.join(ROOT, "control/manager/store/level.c")) as f:
-    NOW = f"meshd state {re.search('define STORE_LEVEL ([0-9]+)', f.read())[1]}\n"
+    LEVEL = int(re.findall("define STORE_LEVEL ([0-9]+)", f.read())[0])
+NOW, NEXT = (f"meshd state {level}\n" for level in (LEVEL, LEVEL + 1))
 
 
 def leader(lab, via=None):
@@ -305,27 +306,22 @@ def test_a_node_that_was_away_finds_other_managers(fresh_lab):
 
 
 def test_managers_are_upgraded_one_by_one(fresh_lab):
-    """Managers of two versions work together, and use what is new when all understand it. From then on the old version refuses."""
-    l = fresh_lab(nodes=4, managers=3, plane="n2=nft", env={"MESHD": BEFORE})
+    """Managers of two versions work together, and the level rises when all understand it. From then on the old version refuses."""
+    l = fresh_lab(nodes=4, managers=3, plane="n2=nft")
     be_patient(l)
     managers = [1, 2, 3]
     before = {t["ID"] for t in l.create("--name", "web", "--replicas", "6", "-p", "8080:8000", IMAGE, n=6)}
     l.wait_published(8080)
     load = l.load(*[f"{l.addr(k)}:8080" for k in l.nodes])
     w = Writers(l, managers)
-    l.env["MESHD"] = MESHD
-    nightly = ["service", "create", "-d", "--name", "nightly", "--mode", "replicated-job", "--label", "mesh.cron=@daily", IMAGE, "true"]
+    l.env["MESHD"] = AFTER
     for k in managers:
-        assert level_on_disk(l, k) == "meshd state 2\n"
-        if k != 1:  # through a new manager, while an old one is left
-            said = l.meshctl(1, *nightly, rc=1).stderr
-            assert "not all managers run yet" in said and "n3" in said, said
+        assert [level_on_disk(l, m) for m in managers] == [NOW] * 3
         l.verb("stop", k)
         l.verb("start", k)
         wait_for(lambda k=k: len(reachable(l, k)) == 3, 30, "all to be reachable")
     for k in managers:
-        wait_for(lambda k=k: level_on_disk(l, k) == NOW, 20, f"n{k} to know that all are new")
-    l.meshctl(2, *nightly)
+        wait_for(lambda k=k: level_on_disk(l, k) == NEXT, 20, f"n{k} to know that all are new")
     wait_for(lambda: len(w.told) > 10, 20, "writes")
     w.end(managers)
     said = l.meshctl(1, "node", "promote", "n4", rc=1).stderr
@@ -335,12 +331,29 @@ def test_managers_are_upgraded_one_by_one(fresh_lab):
     wait_for(lambda: l.meshctl(1, "node", "promote", "n4", rc=None).returncode == 0, 20, "n4 to say its version")
     wait_for(lambda: len(reachable(l, 4)) == 4, 30, "n4 to be a manager")
     l.verb("stop", 3)
-    l.env["MESHD"] = BEFORE
-    said = l.meshctl(0, "lab", "start", "--name", l.name, "n3", rc=None, timeout=90)
-    assert said.returncode and f"has format '{NOW.strip()}', this meshd reads" in l.log(3), (said, l.log(3)[-1000:])
     l.env["MESHD"] = MESHD
+    said = l.meshctl(0, "lab", "start", "--name", l.name, "n3", rc=None, timeout=90)
+    assert said.returncode and f"has format '{NEXT.strip()}', this meshd reads" in l.log(3), (said, l.log(3)[-1000:])
+    l.env["MESHD"] = AFTER
     l.verb("start", 3)
     wait_for(lambda: len(reachable(l, 3)) == 4, 30, "all to be reachable")
     out = load.stop()
     assert out["ok"] > 50 and not out["failed"], out["failed"][:5]
     assert {t["ID"] for t in l.running("web")} == before, "no task was replaced"
+
+
+def test_a_node_before_the_last_release_is_refused(fresh_lab):
+    """It is told which version to install first. With a version that fits, it is back without a new join."""
+    l = fresh_lab(nodes=2, images=False)
+    l.verb("stop", 2)
+    wait_for(lambda: l.get(1, "/nodes/n2")["Status"]["State"] != "ready", 30, "n2 to be missed")
+    since = l.log_sizes()
+    l.env["MESHD"] = BEFORE
+    l.verb("start", 2)
+    wait_for(lambda: "upgrade that node to 0.5.0 first" in l.log(2, since[2]), 30, "n2 to log the refusal")
+    assert l.get(1, "/nodes/n2")["Status"]["State"] != "ready"
+
+    l.verb("stop", 2)
+    l.env["MESHD"] = MESHD
+    l.verb("start", 2)
+    l.wait_nodes()

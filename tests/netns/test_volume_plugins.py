@@ -21,7 +21,7 @@ from typing import Any
 import pytest
 
 from guides import run_guide
-from meshlab import BUILD, IMAGE, MESHCTL, Lab, wait_for
+from meshlab import IMAGE, MESHCTL, Lab, wait_for
 from services import label, on_node, wait_stopped
 from volume_plugin import Plugin, Storage, reply
 
@@ -403,12 +403,8 @@ def test_spec_files_name_plugins(lab: Lab, storage: Storage, tmp_path: Path) -> 
         assert words in lab.docker(2, "volume", "create", "-d", driver, "x", rc=1).stderr
 
 
-def test_an_older_node_gets_no_task_of_a_plugin(fresh_lab: Callable[..., Lab], mock: Storage) -> None:
+def test_a_node_without_the_plugin_gets_no_task_of_it(fresh_lab: Callable[..., Lab], mock: Storage) -> None:
     lab = fresh_lab()
-    lab.verb("stop", 2)
-    lab.env["MESHD"] = os.environ.get("MESHD_BEFORE", os.path.join(BUILD, "before", "meshd"))
-    lab.verb("start", 2)
-    lab.wait_nodes()
     disk(lab, mock, 3)
     lab.docker(3, "volume", "create", "-d", "disk", "rows")
     task = lab.create("--name", "db", "--mode", "global", "--mount", "source=rows,target=/data", IMAGE)[0]

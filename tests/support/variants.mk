@@ -33,18 +33,20 @@ $(WITHOUT): $(B)/without-%/meshd: control/features/table.c $(B)/meshd
 	  $(call obj,$(filter-out $< control/features/$*/%,$(MESHD_SRC))) $(LIBS_ALL)
 	$(Q)ln -sf ../mesh-shim $(@D)/mesh-shim
 
-# A daemon of an earlier level, as managers meet it during an upgrade (control/manager/store/level.c).
-$(B)/before/level.o: control/manager/store/level.c
+# Daemons of other levels (control/manager/store/level.c): one that is refused as too old, and one of the next level.
+$(patsubst %,$(B)/before/level-%.o,22 23 24): $(B)/before/level-%.o: control/manager/store/level.c
 	@mkdir -p $(@D)
-	$(Q)$(CC) $(ALL_CFLAGS) -DSTORE_LEVEL=2 -c -o $@ $<
-$(B)/before/meshd: $(call obj,control/meshd/main.c) $(B)/before/level.o $(LIBS) | $(B)/mesh-shim
-	@echo "  LINK  $@"
-	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $< $(B)/before/level.o -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
+	$(Q)$(CC) $(ALL_CFLAGS) -DSTORE_LEVEL=$* -c -o $@ $<
+$(B)/before/meshd: $(B)/before/level-22.o
+$(B)/after/meshd: $(B)/before/level-24.o
+$(B)/before/meshd $(B)/after/meshd: $(call obj,control/meshd/main.c) $(LIBS) | $(B)/mesh-shim
+	@echo "  LINK  $@"; mkdir -p $(@D)
+	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
 	$(Q)ln -sf ../mesh-shim $(@D)/mesh-shim
-# The same with maps of another layout: the daemon in the package from which the tests upgrade.
-$(B)/before/packaged: $(call obj,control/meshd/main.c) $(B)/before/level.o $(N)/libdataplane.a $(LIBS)
+# The daemon in the package from which the tests upgrade has the level of the last release, and maps of another layout.
+$(B)/before/packaged: $(call obj,control/meshd/main.c) $(B)/before/level-23.o $(N)/libdataplane.a $(LIBS)
 	@echo "  LINK  $@"
-	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $< $(B)/before/level.o -Wl,--start-group $(B)/libcontrol.a $(N)/libdataplane.a $(B)/libbase.a -Wl,--end-group $(LIBS_ALL)
+	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(B)/libcontrol.a $(N)/libdataplane.a $(B)/libbase.a -Wl,--end-group $(LIBS_ALL)
 
 # Programs whose confined processes try to get out.
 ESCAPE := $(addprefix $(B)/escape/,meshd mesh-shim mesh-registry)
@@ -62,6 +64,6 @@ $(B)/escape/mesh-registry: $(call obj,$(REGISTRY_SRC))
 	@echo "  LINK  $@"
 	$(Q)$(ESCAPE_LINK) $(ALL_LDFLAGS) $(LIBS) $(call libs_of,$(PKGS_REGISTRY)) -lm
 
-$(N)/meshd $(B)/before/meshd: private ALL_LDFLAGS += $(FAST_LINK)
+$(N)/meshd $(B)/before/meshd $(B)/after/meshd: private ALL_LDFLAGS += $(FAST_LINK)
 
 -include $(shell find $(N)/obj $(B)/before -name '*.d' 2>/dev/null)

@@ -112,7 +112,7 @@ run-deb: man
 	  "$$(date -R -r $(B)/version)" >$(DEB)/debian/changelog
 	$(Q)cd $(DEB) && MESH_SOURCE=$(CURDIR) MESH_BUILD=$(abspath $(B)) dpkg-buildpackage $(if $(CROSS),-a $(CROSS)) -b -us -uc >../log 2>&1 || { tail -n 30 ../log; exit 1; }
 	$(Q)rm -f build/meshd_*.deb; mv build/deb/meshd_$(VERSION)_*.deb build/ && ls build/meshd_$(VERSION)_*.deb
-# What the tests upgrade: the release before, with a stored state of a lower level, maps of another layout, and units below /lib.
+# What the tests upgrade: the release before, with its level of the stored state, maps of another layout, and units below /lib.
 run-deb-before: run-deb $(B)/before/packaged
 	$(Q)rm -rf build/deb/before && dpkg-deb -R build/meshd_$(VERSION)_*.deb build/deb/before
 	$(Q)sed -i 's/^Version: .*/&~before/' build/deb/before/DEBIAN/control && install $(B)/before/packaged build/deb/before/usr/bin/meshd
