@@ -11,6 +11,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 DOCS = ROOT / "docs"
+CHANGELOG = ROOT / "CHANGELOG.md"  # It is installed with the manual.
 LINK = re.compile(r"\]\((?!https?:)([^)\s]+)\)")
 # Messages name a page by its path, or relative to the installed manual.
 NAMED = re.compile(r"(?:(?<![\w/.-])docs/|manual's page )(\w[\w/.#-]*[\w/])")
@@ -33,6 +34,10 @@ def exists(page: Path, anchor: str) -> bool:
     return anchor in (re.sub(r"[^\w -]", "", h.lower()).replace(" ", "-") for h in headings)
 
 
+def is_installed(path: Path) -> bool:
+    return path == CHANGELOG or path.is_relative_to(DOCS)
+
+
 def references(file: Path) -> Iterator[tuple[str, Path, str]]:
     """Yields each reference as it is written, its target and its anchor."""
     found = [(DOCS, name) for name in NAMED.findall(read(file))]
@@ -51,7 +56,7 @@ def main() -> None:
             count += 1
             if not exists(target, anchor):
                 bad.append(f"{name}: {written}: no such file or heading")
-            elif name.startswith("docs/") and not target.is_relative_to(DOCS):
+            elif is_installed(ROOT / name) and not is_installed(target):
                 bad.append(f"{name}: {written}: is not in the installed manual")
     index = DOCS / "README.md"
     indexed = {index, *(target for _, target, _ in references(index))}

@@ -44,7 +44,7 @@ def test_the_package_has_the_manual(deb: str, tmp_path: Path) -> None:
     run("dpkg-deb", "-x", deb, tmp_path)
     doc = tmp_path / "usr/share/doc/meshd"
     pages = {p: p.read_text(encoding="utf-8") for p in doc.rglob("*.md")}
-    assert {doc / f"{name}.md" for name in ("README", "start/tutorial", "start/from-swarm", "operations/security", "engine", "reference/drops")} <= set(pages)
+    assert {doc / f"{name}.md" for name in ("README", "CHANGELOG", "start/tutorial", "start/from-swarm", "operations/security", "engine", "reference/drops")} <= set(pages)
     assert "## meshctl service create" in pages[doc / "reference.md"]
     assert not [(p.name, to) for p, text in pages.items() for to in re.findall(r"\]\((?!https?:)([^)#]+)", text) if not (p.parent / to).exists()]
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from meshlab import ROOT
 
-PAGES = {p: p.read_text(encoding="utf-8") for p in sorted([Path(ROOT, "README.md"), *Path(ROOT, "docs").rglob("*.md")])}
+PAGES = {p: p.read_text(encoding="utf-8") for p in sorted([Path(ROOT, "README.md"), Path(ROOT, "CHANGELOG.md"), *Path(ROOT, "docs").rglob("*.md")])}
 BLOCK = re.compile(r"^```(\w*)\n(.*?)^```", re.M | re.S)
 
 

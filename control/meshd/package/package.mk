@@ -16,7 +16,7 @@ man: all ## manual pages and reference.md, from the tables that --help prints, i
 # What `meshctl machine` compares with a machine before it sends a package (cli/machine/describe.sh).
 built_for = echo "release $(VERSION)"; echo "arch $(MACHINE)"; getconf GNU_LIBC_VERSION | sed 's/^glibc/libc/'; \
 	  [ ! -r /etc/os-release ] || (. /etc/os-release; echo "distribution $$ID $$VERSION_ID")
-# Only copies files, below DESTDIR.
+# Only copies files, below DESTDIR. CHANGELOG.md moves into the manual, so the links between them lose one step.
 install-files: man images
 	$(Q)d=$(DESTDIR)$(PREFIX); \
 	install -Dm 755 -t $$d/bin $(B)/meshd $(B)/meshctl; \
@@ -25,6 +25,9 @@ install-files: man images
 	install -Dm 644 -t $$d/share/man/man8 $(B)/man/*.8; \
 	install -Dm 644 -t $$d/share/doc/meshd docs/*.md docs/*.json docs/*.yml $(B)/man/reference.md; \
 	for more in $$(find docs/*/ -type f); do install -Dm 644 $$more $$d/share/doc/meshd/$${more#docs/}; done; \
+	install -m 644 CHANGELOG.md $$d/share/doc/meshd; \
+	sed -i 's,](docs/,](,g' $$d/share/doc/meshd/CHANGELOG.md; \
+	find $$d/share/doc/meshd -name '*.md' -exec sed -i 's,\.\./CHANGELOG\.md,CHANGELOG.md,g' {} +; \
 	install -d $$d/share/bash-completion/completions $$d/share/fish/vendor_completions.d $(DESTDIR)$(ZSH) $(DESTDIR)$(UNITS) $(DESTDIR)/etc/mesh; \
 	$(EMULATOR) $(B)/meshctl completion bash >$$d/share/bash-completion/completions/meshctl; \
 	$(EMULATOR) $(B)/meshctl completion fish >$$d/share/fish/vendor_completions.d/meshctl.fish; \
