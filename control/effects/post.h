@@ -34,7 +34,7 @@ struct post_result {
 	long wait_s;       /* The answer's Retry-After asks for so many seconds. */
 };
 
-/* Reads the output of "mesh-registry post" into status and wait_s. An older program prints nothing. */
+/* Reads the output of "mesh-registry post" into status and wait_s. */
 void post_result_read(const char *output, struct post_result *out);
 /* Returns whether no further attempt follows. */
 bool post_is_over(const struct post *p, const struct post_result *r, int64_t now);

@@ -143,7 +143,7 @@ struct ca_join_request {
 	const char *token;           /* NULL when renewing */
 	const struct net_peer *peer; /* when renewing */
 	const char *remote_addr;     /* of the connection */
-	struct ca_found_at self;     /* as requested, may be empty; of older releases data_path is */
+	struct ca_found_at self;     /* as requested, may be empty */
 	const struct bytes *csr;
 };
 struct ca_join_pending; /* an open request; answered exactly once */
@@ -152,7 +152,7 @@ struct ca_server_ops {
 	/* Refuses a token that is not valid. Only after this is the rest of a stranger's request decoded. */
 	int (*check_token)(void *arg, const char *token, struct mesh_err *err);
 	void (*decide)(void *arg, const struct ca_join_request *r, struct ca_join_pending *p);
-	/* Nullable. The manager's data path address, borrowed; NULL: the cluster takes no workers behind NAT. */
+	/* Nullable. The manager's data path address, borrowed. */
 	const char *(*data_path)(void *arg);
 };
 /* cert: DER from ca_issue. A refusal is code + err; the client gets the text unchanged. */

@@ -6,6 +6,6 @@
 
 /* Makes a private key. Aborts if the kernel gives no random numbers. */
 void pair_key_make(struct bytes *key);
-/* Both leave out empty if a key is none, as that of a node of an earlier release. */
+/* Both leave out empty if a key is none, as that of a node that has not described itself yet. */
 void pair_public(const struct bytes *key, struct bytes *out);
 void pair_secret(const struct bytes *key, const struct bytes *other_public, struct bytes *out);

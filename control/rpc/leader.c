@@ -30,7 +30,7 @@ void rpc_session_send(struct net_conn *conn, enum wire_kind kind, const void *ms
 
 static bool takes(const struct rpc_leader *l, enum wire_kind kind)
 {
-	return l->conn && l->takes & 1u << kind;
+	return l->conn && (kind != WIRE_MOVED || l->has_ordered_moves);
 }
 
 bool rpc_leader_send(struct rpc_leader *l, enum wire_kind kind, const void *msg)
@@ -98,7 +98,7 @@ void rpc_leader_found(struct rpc_leader *l, const struct wire_found *answer)
 static void try_send(struct rpc_request *pending)
 {
 	struct request *r = (struct request *)pending;
-	if (r->sent || !takes(r->leader, r->message.data[0]))
+	if (r->sent || !r->leader->conn)
 		return;
 	r->sent = true;
 	(void)net_send(r->leader->conn, NET_SESSION, 0, r->message.data, r->message.len);
@@ -123,8 +123,6 @@ void rpc_leader_volumes(struct rpc_leader *l, const struct wire_volumes *report,
 	struct wire_volumes msg = *report;
 	if (!l->conn)
 		done(arg, no_leader.code, &no_leader);
-	else if (!l->confirms)
-		done(arg, 0, &(struct mesh_err){ 0 });
 	else
 		start((struct request){ .leader = l, .ran = done, .arg = arg }, WIRE_VOLUMES, &msg, &msg.number);
 }
@@ -141,7 +139,7 @@ void rpc_leader_run(struct rpc_leader *l, const struct wire_run *run, bool wait,
 struct rpc_request *rpc_leader_find(struct rpc_leader *l, const char *image, rpc_found_fn done, void *arg)
 {
 	struct wire_find msg = { .image = (char *)(uintptr_t)image };
-	if (!takes(l, WIRE_FIND))
+	if (!l->conn)
 		return NULL;
 	return start((struct request){ .leader = l, .found = done, .arg = arg }, WIRE_FIND, &msg, &msg.number);
 }
@@ -154,12 +152,9 @@ struct rpc_request *rpc_leader_needs(struct rpc_leader *l, rpc_needs_fn done, vo
 
 /* ---- the session ---- */
 
-void rpc_leader_welcomed(struct rpc_leader *l, struct net_conn *conn, const struct wire_welcome *w)
+void rpc_leader_welcomed(struct rpc_leader *l, struct net_conn *conn)
 {
 	l->conn = conn;
-	l->confirms = w->confirms;
-	l->takes |= 1 << WIRE_STATUS | 1 << WIRE_RUN | w->finds << WIRE_FIND | w->loads << WIRE_LOAD |
-	            w->volumes << WIRE_VOLUMES;
 	RPC_EACH(&l->pending, struct rpc_request, r)
 		try_send(r);
 }
@@ -167,7 +162,7 @@ void rpc_leader_welcomed(struct rpc_leader *l, struct net_conn *conn, const stru
 void rpc_leader_lost(struct rpc_leader *l)
 {
 	l->conn = NULL;
-	l->takes = 0;
+	l->has_ordered_moves = false;
 	RPC_EACH(&l->pending, struct request, r)
 		if (r->needs)
 			r->sent = false;

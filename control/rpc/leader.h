@@ -10,14 +10,13 @@
 /* It is ready when pending.loop is set. */
 struct rpc_leader {
 	struct rpc_pending pending;
-	struct net_conn *conn; /* NULL: no leader has welcomed this node */
-	uint32_t takes;        /* a bit for each enum wire_kind that this leader takes */
-	bool confirms;         /* as in its welcome */
+	struct net_conn *conn;  /* NULL: no leader has welcomed this node */
+	bool has_ordered_moves; /* This leader has sent WIRE_MOVES, so it takes WIRE_MOVED. */
 };
 
 /* ---- for the session ---- */
 
-void rpc_leader_welcomed(struct rpc_leader *l, struct net_conn *conn, const struct wire_welcome *w);
+void rpc_leader_welcomed(struct rpc_leader *l, struct net_conn *conn);
 void rpc_leader_lost(struct rpc_leader *l);
 void rpc_leader_ran(struct rpc_leader *l, const struct wire_ran *answer);
 void rpc_leader_found(struct rpc_leader *l, const struct wire_found *answer);
@@ -33,7 +32,7 @@ bool rpc_leader_send(struct rpc_leader *l, enum wire_kind kind, const void *msg)
 typedef void (*rpc_ran_fn)(void *arg, int code, const struct mesh_err *err);
 void rpc_leader_run(struct rpc_leader *l, const struct wire_run *run, bool wait, rpc_ran_fn done, void *arg);
 
-/* Sends a report, and waits until it is stored. An earlier leader does not say so: done then gets 0 at once. */
+/* Sends a report, and waits until it is stored. */
 void rpc_leader_volumes(struct rpc_leader *l, const struct wire_volumes *report, rpc_ran_fn done, void *arg);
 
 /* Which nodes have an image? Without an answer, done gets none. NULL, without a callback: no leader can be asked. */

@@ -7,7 +7,6 @@
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/member.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
@@ -529,30 +528,6 @@ void disp_describe(struct disp *d, const char *node, const struct md_node_descri
 	s->desc = sch_dup(&md_node_description_schema, desc);
 	s->news_in_flight = false;
 	d->wake = true;
-	if (s->desc && store_level(d->store) < MD_MEMBERS_LEVEL) {
-		s->desc->driver_cause = CAUSE_NONE;
-		free(TAKE(s->desc->driver_failure));
-	}
-	if (s->desc && store_level(d->store) < MD_NOTICES_LEVEL) {
-		strs_clear(&s->desc->replaced);
-		s->desc->replaced_at = 0;
-		s->desc->no_unit = false;
-	}
-	if (s->desc && store_level(d->store) < MD_REBOOT_LEVEL) {
-		free(TAKE(s->desc->boot));
-		s->desc->reboot_required = false;
-	}
-	for (size_t i = 0; s->desc && store_level(d->store) < MD_RELEASES_LEVEL && i < s->desc->addresses.n; i++)
-		s->desc->addresses.v[i].fault = DP_FAULT_NONE;
-	if (!s->desc || store_level(d->store) >= MD_NETWORKING_LEVEL)
-		return;
-	/* The node describes itself again when the level rises. */
-	strs_clear(&s->desc->links);
-	sch_list_clear(&md_network_spec_schema, &s->desc->network_configs);
-	if (store_level(d->store) >= MD_DISK_LEVEL)
-		return;
-	sch_free(&md_disk_schema, TAKE(s->desc->disk));
-	s->desc->disk_free = 0;
 }
 
 /* Removals that the node has acknowledged. */

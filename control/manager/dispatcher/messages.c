@@ -3,8 +3,6 @@
 #include <stdio.h>
 
 #include "control/manager/dispatcher/dispatcher_int.h"
-#include "control/manager/dispatcher/readiness.h"
-#include "control/model/objects/levels.h"
 #include "control/model/wire/tasks.h"
 
 #define PART_CHANGES 2000 /* changes in one message, which keeps it far below a frame's limit */
@@ -31,8 +29,6 @@ static size_t add_change(struct disp *d, struct session *s, const char *key, str
 	}
 	void *change = list->append(out);
 	sch_copy(list->schema, change, item->change);
-	if (key[0] == 'e' && s->level < MD_MEMBERS_LEVEL)
-		readiness_for_older_node(((struct dp_change *)change)->endpoint);
 	if (!t) {
 		t = XNEW(struct sent);
 		map_put(&s->sent, key, t);

@@ -71,15 +71,6 @@ void readiness_apply(const struct disp *d, struct dp_endpoint *e)
 		dp_endpoint_set_unready(e);
 }
 
-/* If no task serves, such a node sends clients to those that drain, and its resolver names those that run. */
-void readiness_for_older_node(struct dp_endpoint *e)
-{
-	if (!e->unready)
-		return;
-	e->state = DP_STARTING;
-	e->runs = false;
-}
-
 /* Whether an old verdict counts depends on the other tasks of its service. */
 static void mark_old_verdicts(struct disp *d, const service_id *service)
 {

@@ -9,8 +9,6 @@
 
 /* Makes the endpoint unready if its task, or another task of its pod, has no verdict that lets it take clients. */
 void readiness_apply(const struct disp *d, struct dp_endpoint *e);
-/* Rewrites the endpoint for a node that does not know dp_endpoint.unready. */
-void readiness_for_older_node(struct dp_endpoint *e);
 
 /* Call it whenever the node's presence may have changed. */
 void readiness_follow_node(struct disp *d, struct session *s);

@@ -13,7 +13,6 @@
 #include "control/model/labels/pod.h"
 #include "control/model/labels/publish.h"
 #include "control/model/container/tmpl.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/member.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
@@ -231,15 +230,6 @@ static bool is_withdrawn(const struct md_service *svc, size_t i)
 	return i < then->ports.n;
 }
 
-/* Nodes of an earlier release know only the service's addresses: they open all ports on those that any port names. */
-static void add_for_earlier_nodes(struct dp_service *o, const struct str_list *addresses)
-{
-	for (size_t i = 0; i < addresses->n; i++) {
-		const char *range = streq(addresses->v[i], DP_ALL_IPV4) ? DP_ALL_IPV4 "/0" : addresses->v[i];
-		strs_add_once(&o->addresses, range);
-	}
-}
-
 /* Ranges stay with the service. */
 static void put_ports(const struct md_service *svc, struct dp_service *o)
 {
@@ -253,8 +243,6 @@ static void put_ports(const struct md_service *svc, struct dp_service *o)
 		for (size_t k = 0; k < port->addresses.n; k++)
 			if (strchr(port->addresses.v[k], '/'))
 				strs_clear(&port->addresses);
-		if (smap_get(&svc->spec.labels, MD_LABEL_PORTS))
-			add_for_earlier_nodes(o, &port->addresses);
 	}
 }
 
@@ -407,7 +395,7 @@ static const struct world_kind kinds[] = {
 	{ 's', 0, &world_dataplane, name_service, fill_service },
 	{ 'N', 0, &world_dataplane, name_node, fill_node },
 	{ 'n', 0, &world_dataplane, name_network, fill_network },
-	{ 'f', MD_FORMER_LEVEL, &world_dataplane, name_former, fill_former },
+	{ 'f', 0, &world_dataplane, name_former, fill_former },
 };
 
 const struct world_kind *world_kind_of(const char *key)

@@ -40,7 +40,7 @@ struct world_ref {
 };
 struct world_kind {
 	char letter;
-	unsigned level; /* a node of a lower one would refuse the whole message */
+	unsigned level; /* A node of a lower one would refuse the whole message. 0: all know the kind. */
 	const struct world_list *list;
 	/* Makes a zeroed change name the object, and be its deletion if del is set. */
 	void (*name)(const struct world_ref *ref, bool del, void *change);

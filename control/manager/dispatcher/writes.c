@@ -5,7 +5,6 @@
 #include "control/manager/dispatcher/dispatcher_int.h"
 #include "control/manager/dispatcher/readiness.h"
 #include "control/manager/feature/feature.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 
 /* Counts the nodes that the leader misses, and decides whether it suspects itself. */
@@ -118,10 +117,10 @@ static void write_node(const struct disp *d, struct session *s, struct store_tx 
 		write_unheard(d, tx);
 	struct md_node *e = store_tx_edit(tx, STORE_NODE, s->node.s);
 	e->unheard &= !s->met;
-	if (message)
+	if (message) {
 		str_set(&e->status.message, message);
-	if (message && store_level(store_tx_base(tx)) >= MD_MEMBERS_LEVEL)
 		e->status.cause = want == MD_NODE_DISCONNECTED ? CAUSE_NO_HEARTBEAT : CAUSE_OTHER;
+	}
 	e->status.state = want;
 	if (s->addr)
 		str_set(&e->status.addr, s->addr);
@@ -147,25 +146,7 @@ static void write_status(const struct pending_status *p, struct store_tx *tx)
 		return;
 	struct md_task *e = store_tx_edit(tx, STORE_TASK, p->task.s);
 	sch_replace(&md_task_status_schema, &e->status, &p->status);
-	if (store_level(store_tx_base(tx)) < MD_VOLUMES_LEVEL)
-		smap_clear(&e->status.anonymous);
-	while (store_level(store_tx_base(tx)) < MD_LISTENS_LEVEL && e->status.listens.n)
-		sch_clear(&md_port_schema, &e->status.listens.v[--e->status.listens.n]);
-	if (store_level(store_tx_base(tx)) < MD_RELEASES_LEVEL)
-		free(TAKE(e->status.ingress_ports));
-	if (store_level(store_tx_base(tx)) < MD_CAUSES_LEVEL)
-		e->status.cause = CAUSE_NONE;
-	if (store_level(store_tx_base(tx)) < MD_MEMBERS_LEVEL)
-		free(TAKE(e->status.subject));
 	free(TAKE(e->status.parts)); /* Only the leader writes them. */
-	if (store_level(store_tx_base(tx)) < MD_BALANCE_LEVEL)
-		e->status.faults.n = 0;
-	if (store_level(store_tx_base(tx)) < MD_REBOOT_LEVEL)
-		strs_clear(&e->status.folders);
-	if (store_level(store_tx_base(tx)) < MD_FOLDERS_LEVEL)
-		strs_clear(&e->status.files);
-	if (store_level(store_tx_base(tx)) < MD_GATE_LEVEL)
-		e->status.last_check = MD_CHECK_PASSED;
 	if (md_task_ended(e))
 		former_keep(tx, e);
 	fill_host_ports(e);

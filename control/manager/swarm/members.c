@@ -168,14 +168,14 @@ void members_remove_node(struct store_tx *tx, const struct md_node *n)
 int members_may_come(const struct store *s, const struct md_node *n, struct mesh_err *err)
 {
 	const struct md_node_description *d = &n->description;
-	unsigned its = d->level ? d->level : 2;
 	if (underlay_text_is_behind_nat(d->data_path_addr))
 		return mesh_fail(
 			err, MESH_E_INVALID,
 			"%s is behind NAT, and nodes must be able to connect to a manager. Forward its ports at "
 			"the router, and let it join again with the public address as --advertise-addr",
 			d->hostname ? d->hostname : n->meta.id);
-	if (!d->hostname || its >= store_level(s)) /* no name: it was never there, and says its version when it comes */
+	/* A node without a name was never there, and says its version when it comes. */
+	if (!d->hostname || d->level >= store_level(s))
 		return 0;
 	return mesh_fail(
 		err, MESH_E_VERSION,

@@ -7,7 +7,6 @@
 #include "base/core/mem.h"
 #include "control/manager/store/notices.h"
 #include "control/model/nodes/reboot.h"
-#include "control/model/objects/levels.h"
 
 #define AFTER_DEFAULT_NS (60 * NS_PER_SEC)
 #define AFTER_MIN_NS (2 * NS_PER_SEC)
@@ -81,8 +80,7 @@ static bool set_role(struct store_tx *tx, const struct md_node *n, int role, con
 	struct md_node *e = store_tx_edit(tx, STORE_NODE, n->meta.id);
 	e->spec.role = role;
 	str_set(&e->status.message, reason);
-	if (store_level(store_tx_base(tx)) >= MD_MEMBERS_LEVEL)
-		e->status.cause = CAUSE_OTHER;
+	e->status.cause = CAUSE_OTHER;
 	store_tx_touch_version(tx, e);
 	snprintf(why, size, "%s %s", name_of(n), reason);
 	return true;

@@ -4,7 +4,6 @@
 #include "base/core/mem.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/objects/cluster.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
@@ -47,8 +46,7 @@ static void doubt_task(struct store_tx *tx, const struct md_task *t)
 		if (e->status.state < MD_TASK_STARTING)
 			e->status.state = MD_TASK_STARTING; /* a node starts no such task that it does not have */
 		str_set(&e->status.message, "waiting for its node to say what became of it");
-		if (store_level(store_tx_base(tx)) >= MD_CAUSES_LEVEL)
-			e->status.cause = CAUSE_AWAITS_REPORT;
+		e->status.cause = CAUSE_AWAITS_REPORT;
 	}
 }
 

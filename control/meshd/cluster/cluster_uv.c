@@ -298,7 +298,7 @@ static void on_join_undone(void *arg)
 		why = s->m->error;
 	else if (s->welcomed)
 		why = "the manager accepted this node, but its copy of the state did not arrive in time: managers must "
-		      "reach each other's advertised address, and before 0.3.1 within a round trip of about 100 ms";
+		      "reach each other's advertised address";
 
 	int rc = mesh_fail(&err, MESH_E_TIMEOUT, "%s", why);
 	if (s->manager && s->outside[0])

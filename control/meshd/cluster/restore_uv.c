@@ -19,7 +19,6 @@
 #include "control/meshd/manager/backup.h"
 #include "control/meshd/worker/network.h"
 #include "control/model/nodes/pool.h"
-#include "control/model/objects/levels.h"
 #include "control/net/sealed_file.h"
 
 struct api_restore {
@@ -124,7 +123,7 @@ static int put_node(struct meshd *m, struct store *s, bool paused, struct mesh_e
 	agent_describe(m->agent, &n->description);
 	options_describe(m->opt, &n->description);
 	network_describe(m->network, &n->description);
-	n->description.level = store_level_known; /* nobody waits for the volumes of a node without a level */
+	n->description.level = store_level_known;
 	int rc = apply(s, tx, err);
 	if (rc)
 		return rc;
@@ -136,7 +135,7 @@ static int put_node(struct meshd *m, struct store *s, bool paused, struct mesh_e
 /* The cluster is a copy until its owner ends this pause. This node is the only manager, so the level may rise. */
 static int begin_pause(struct api_restore *r, struct mesh_err *err)
 {
-	if (!*r->backup || !store_get(r->store, STORE_BACKUP, MD_BACKUP_ID) || store_level_known < MD_FOLDERS_LEVEL)
+	if (!*r->backup || !store_get(r->store, STORE_BACKUP, MD_BACKUP_ID))
 		return 0;
 
 	struct store_tx *tx = store_tx_new(r->store, clock_wall_ns());
@@ -150,8 +149,7 @@ static int begin_pause(struct api_restore *r, struct mesh_err *err)
 	str_set(&b->status.restored_from, r->backup);
 	free(b->status.writer);
 	b->status.writer = xasprintf("restored-%.19sZ", clock_format(store_tx_now(tx), now));
-	if (store_level_known >= MD_IDENTITY_LEVEL)
-		restoring_begin(tx, r->backup);
+	restoring_begin(tx, r->backup);
 	return apply(r->store, tx, err);
 }
 

@@ -25,14 +25,6 @@ static void save(struct meshd *m)
 
 /* ---- manager ---- */
 
-static void on_renewed(void *arg, int code, const char *text, const struct mesh_err *err)
-{
-	struct meshd *m = arg;
-	(void)text, (void)err;
-	if (code && !m->stopping && lost_log(m->manager))
-		role_sync(m);
-}
-
 static void on_synced(void *arg, int code, const char *text, const struct mesh_err *err)
 {
 	struct meshd *m = arg;
@@ -44,10 +36,8 @@ static void on_synced(void *arg, int code, const char *text, const struct mesh_e
 		role_sync(m);
 		return;
 	}
-	if (lost_log(m->manager)) {
-		lost_log_renew(m->manager, on_renewed, m);
-		return;
-	}
+	if (lost_log(m->manager))
+		return; /* The leader gives it a new id. */
 	manager_set_synced(m->manager);
 	cluster_managed(m);
 }
@@ -195,8 +185,6 @@ void role_follow(struct meshd *m, const struct wire_welcome *w)
 	/* A new manager has nothing but this list to find the leader by, until it has heard from it as a member. */
 	if (m->manager)
 		peers_follow(manager_peers(m->manager));
-	if (w->role == WIRE_ROLE_UNSAID)
-		return;
 	m->role_said.role = w->role;
 	m->role_said.member = w->member;
 	follow(m);

@@ -12,8 +12,6 @@
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 
-#define NAT_LEVEL 5
-
 struct joining {
 	struct manager *mgr;
 	struct ca_join_pending *pending;
@@ -84,7 +82,7 @@ static int check_underlay(const struct store *s, const char *addr, struct mesh_e
 {
 	struct ip_addr own, own_name, other, name;
 	if (underlay_parse(addr, &own_name, &own))
-		return 0; /* a node of an older release, which has IPv4 */
+		return 0; /* The request names no address. */
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
 		const char *who = md_node_name(n);
 		if (underlay_parse(n->description.data_path_addr, &name, &other) ||
@@ -179,11 +177,10 @@ static void ca_decide(void *arg, const struct ca_join_request *r, struct ca_join
 	manager_commit(mgr, tx, on_known, j);
 }
 
-/* A leader of an earlier level would not pass on the keys for hellos. */
 static const char *ca_data_path(void *arg)
 {
 	const struct manager *mgr = arg;
-	return store_level(mgr->store) >= NAT_LEVEL ? state_data_path(&mgr->m->st) : NULL;
+	return state_data_path(&mgr->m->st);
 }
 
 const struct ca_server_ops admit_ops = { ca_root_bytes, ca_check_token, ca_decide, ca_data_path };

@@ -147,7 +147,6 @@ void agents_admit(struct agent_session *s, const struct wire_hello *h)
 		net_close(old->conn, &err);
 	}
 	s->hello = true;
-	s->level = h->description.level;
 	mgr->moves_changed = true;
 	char host[64];
 	agents_host(s, host);
@@ -193,12 +192,10 @@ static int on_session_message(struct agent_session *s, const uint8_t *p, size_t 
 			disp_beat(mgr->disp, s->node.s, now);
 		switch ((enum wire_kind)p[0]) {
 		case WIRE_HELLO:
-			s->echo = msg.hello.echo;
 			clones_hello(s, &msg.hello);
 			break;
 		case WIRE_HEARTBEAT:
-			if (s->echo)
-				rpc_session_send(s->conn, WIRE_HEARTBEAT, NULL);
+			rpc_session_send(s->conn, WIRE_HEARTBEAT, NULL);
 			break;
 		case WIRE_DESCRIBE:
 			disp_describe(mgr->disp, s->node.s, &msg.description);

@@ -6,7 +6,7 @@
 #include "control/meshd/manager/manager_int.h"
 #include "control/rpc/ask.h"
 
-#define ANSWERS_MS 2000 /* the tasks of a node that does not answer, or of an older one, count as idle */
+#define ANSWERS_MS 2000 /* the tasks of a node that does not answer count as idle */
 
 struct question {
 	struct manager *mgr;

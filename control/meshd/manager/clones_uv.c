@@ -56,7 +56,7 @@ static char *clone_text(const struct clone *t)
 	                 t->node.s, t->holder, t->addr);
 }
 
-/* The empty assignment ends the clone's copies of the node's tasks, also if it runs an earlier release. */
+/* The empty assignment ends the clone's copies of the node's tasks. */
 static void refuse(struct agent_session *s, const struct wire_hello *h, const char *holder)
 {
 	struct meshd *m = s->mgr->m;

@@ -6,9 +6,7 @@
 
 #include <errno.h>
 
-#include "base/os/clock.h"
 #include "base/os/log.h"
-#include "control/manager/swarm/members.h"
 
 static bool knows_others(const struct node_state *st)
 {
@@ -41,16 +39,6 @@ int lost_log_explain(const struct manager *mgr, struct mesh_err *err)
 		"this manager's log (%s/raft) is gone or shorter than what it has acknowledged, so it does not "
 		"vote. %s",
 		mgr->m->opt->state, lost_log_advice(mgr));
-}
-
-void lost_log_renew(struct manager *mgr, api_done done, void *arg)
-{
-	const struct md_node *n = store_get(mgr->store, STORE_NODE, mgr->m->st.node.s);
-	if (!n || !n->manager || n->manager->raft_id != mgr->member)
-		return; /* the leader's next welcome says what this node is */
-	struct store_tx *tx = store_tx_new(mgr->store, clock_wall_ns());
-	members_renew(tx, n, &mgr->m->rng);
-	manager_commit(mgr, tx, done, arg);
 }
 
 bool lost_log_uncertified(const struct meshd *m)

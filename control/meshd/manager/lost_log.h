@@ -22,8 +22,6 @@ bool lost_log_uncertified(const struct meshd *m);
 int lost_log_explain(const struct manager *mgr, struct mesh_err *err);
 /* What to do, alone. */
 const char *lost_log_advice(const struct manager *mgr);
-/* Asks the leader for a new id. Needed only under a leader of an earlier release; the store must be up to date. */
-void lost_log_renew(struct manager *mgr, api_done done, void *arg);
 /*
  * Opens the manager role after a restart, into m->manager. If other managers are known, a log that cannot be read is put aside.
  * m->manager stays NULL if the manager's certificate went with it. Errors name a way out; MESH_E_LOCKED as of manager_open.

@@ -11,11 +11,10 @@ struct agent_session {
 	struct manager *mgr;
 	struct net_conn *conn;
 	node_id node;
-	bool hello, echo;
+	bool hello;
 	bool removed;        /* the node is not in the store; only a PEER_HELLO is read from it */
 	uint64_t member;     /* Raft id when the other end is a manager that said hello, else 0 */
 	bool log_lost;       /* so its hello said */
-	uint32_t level;      /* of the node, from its hello */
 	uint64_t moves_told; /* hash of its last list of moves; 0: none was sent */
 };
 

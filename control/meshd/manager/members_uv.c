@@ -13,7 +13,6 @@
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/peers.h"
 #include "control/meshd/manager/replaced.h"
-#include "control/model/objects/levels.h"
 
 #define RETRY_NS NS_PER_SEC
 #define SILENT_MS 2000 /* a member silent for longer counts as unreachable */
@@ -322,7 +321,7 @@ bool members_too_old(const struct manager *mgr, const struct net_peer *peer, con
                      struct mesh_err *err)
 {
 	static node_id logged; /* it tries again every second */
-	if ((h->level ? h->level : 1) >= store_level(mgr->store))
+	if (h->level >= store_level(mgr->store))
 		return false;
 	(void)mesh_fail(err, MESH_E_VERSION,
 	                "this node runs meshd %s, which is older than the swarm's managers: upgrade it",
@@ -400,7 +399,7 @@ int members_frame(struct agent_session *s, uint16_t type, const uint8_t *p, size
 	if (!s->member || !may_manage(s, s->member))
 		return MESH_E_FORBIDDEN;
 	if (s->log_lost)
-		return 0; /* it follows only leaders of earlier releases, which give it no new id by themselves */
+		return 0; /* Its id must not count any more. */
 	if (s->mgr->peers)
 		peers_heard(s->mgr->peers, s->member);
 	raft_node_receive(s->mgr->raft, s->member, p, n);

@@ -27,8 +27,7 @@ static void tell_all(struct manager *mgr)
 	MAP_FOREACH(&mgr->sessions, e) {
 		struct agent_session *s = e->value;
 		const struct wire_moves *list = map_get(&orders, e->key);
-		if (s->level >= MD_MOVES_LEVEL)
-			tell(s, list ? list : &none);
+		tell(s, list ? list : &none);
 	}
 	wire_moves_map_fini(&orders);
 }

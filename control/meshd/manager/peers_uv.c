@@ -358,7 +358,7 @@ bool peers_log_lost(const struct peers *ps, uint64_t member)
 unsigned peers_level(const struct peers *ps, uint64_t member)
 {
 	const struct peer *p = of_member(ps, member);
-	return !p ? 0 : p->level ? p->level : 1;
+	return p ? p->level : 0;
 }
 
 bool peers_send(struct peers *ps, uint64_t member, enum peer_kind kind, const void *msg)

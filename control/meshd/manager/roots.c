@@ -95,7 +95,7 @@ void roots_pass(struct manager *mgr, struct store_tx *tx)
 	if (step == ROOTS_SWITCH) {
 		log_info("all nodes trust the swarm's new root: it signs their certificates from now on");
 		switch_root(c);
-		for (size_t i = 0; i < c->users.n && store_level(mgr->store) >= 3; i++)
+		for (size_t i = 0; i < c->users.n; i++)
 			c->users.v[i].old_root = true;
 		return;
 	}

@@ -90,9 +90,7 @@ void runs_on_task(struct manager *mgr, const struct md_task *t)
 	uint32_t detail_at = md_task_wait_parts(t).detail_at;
 	const char *detail = detail_at ? t->status.message + detail_at : "";
 	const char *colon = detail_at ? ": " : "";
-	bool lease = *md_task_network_of(t); /* otherwise a container of an earlier release's node */
-	CLEAN_FREE char *why = xasprintf(
-		"%s%s%s%s", lease ? "" : "cannot run the container on this node: ", t->status.err, colon, detail);
+	CLEAN_FREE char *why = xasprintf("%s%s%s", t->status.err, colon, detail);
 	/* The task stays in the store until the node asks for its removal. */
 	answer(q, MESH_E_CONFLICT, why);
 }

@@ -11,7 +11,7 @@
  * Answers {"Calls":[{"From":"10.0.1.5","To":"10.0.1.7","Port":5432,"Sockets":3}],"More":false}. The arguments are the
  * subnets of the cluster's networks. An end on none of them is outside: its address is "".
  *
- * The further argument "hosts", which older nodes skip, adds the calls to the outside once more, with the names that
+ * The further argument "hosts" adds the calls to the outside once more, with the names that
  * the tasks had asked for: "Hosts":[{"From":"10.0.1.5","To":"192.0.2.7","Host":"api.pay.example","Port":443}].
  * Addresses whose names are not known have an empty To and Host.
  */

@@ -97,7 +97,7 @@ static void serve_prune_images(struct rpc_call *call)
 		rpc_answer_json(call, &w);
 }
 
-/* Each argument is "NAME ID GENERATION", or from an earlier manager "NAME". */
+/* Each argument is "NAME ID GENERATION". */
 static void serve_prune_volumes(struct rpc_call *call)
 {
 	struct meshd *m = call->context;

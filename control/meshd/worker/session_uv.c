@@ -131,7 +131,7 @@ static void on_welcome(struct session *s, const struct wire_welcome *w)
 		s->welcomed = true; /* for the empty assignment */
 		return;
 	}
-	/* A cluster below MD_DISK_LEVEL has not stored the state of the disk, and its level may have risen now. */
+	/* The cluster's level may have risen, so that the leader now stores more of the description. */
 	if (s->welcomed)
 		sch_free(&md_node_description_schema, TAKE(s->described));
 	s->epoch = w->epoch;
@@ -141,7 +141,7 @@ static void on_welcome(struct session *s, const struct wire_welcome *w)
 	if (!s->welcomed)
 		NODE_PARTS_CALL(&m->parts, welcomed, w);
 	s->welcomed = true;
-	rpc_leader_welcomed(&m->leader, s->conn, w);
+	rpc_leader_welcomed(&m->leader, s->conn);
 	m->error[0] = '\0'; /* why there was no session */
 	s->attempt = 0;
 	s->beat_ms = (uint64_t)(w->heartbeat_ns / NS_PER_MS);
@@ -249,7 +249,7 @@ static int on_assign(struct session *s, struct wire_assign *part)
 
 static void on_moves(struct session *s, const struct wire_moves *m)
 {
-	s->m->leader.takes |= 1u << WIRE_MOVED;
+	s->m->leader.has_ordered_moves = true;
 	NODE_PARTS_CALL(&s->m->parts, moves, m);
 }
 

@@ -54,7 +54,7 @@ struct why_probe {
 
 /* ---- the end ---- */
 
-/* A task that was not asked for counts if something fails in it. Managers of every release read the names from own. */
+/* A task that was not asked for counts if something fails in it. Managers read the names from own. */
 static void send_outcomes(struct why_probe *l, const struct dp_stats *stats)
 {
 	SCH_LOCAL(node_outcomes, all);

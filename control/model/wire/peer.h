@@ -23,8 +23,8 @@ struct peer_hello {
 	char *addr;      /* this manager's address, host:port */
 	char *meshd_version;
 	struct str_list epochs; /* of the swarm (struct md_cluster) */
-	bool knows_epochs;      /* false: its store is empty still, or its version has none */
-	uint32_t level;         /* store_level_known; 0 is 1 */
+	bool knows_epochs;      /* false: its store is empty still */
+	uint32_t level;         /* store_level_known */
 	bool log_lost;          /* member must not count any more, and needs a new id */
 };
 struct peer_request {

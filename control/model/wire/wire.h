@@ -20,9 +20,9 @@ enum wire_kind {
 	WIRE_ACK,       /* struct wire_ack */
 	WIRE_LEAVE,     /* empty: the node leaves the swarm */
 	WIRE_RUN,       /* struct wire_run: an address lease of this node */
-	WIRE_FIND,      /* struct wire_find; only to a manager whose welcome has finds */
-	WIRE_LOAD,      /* struct wire_loads; only to a manager whose welcome has loads */
-	WIRE_VOLUMES,   /* struct wire_volumes; only to a manager whose welcome has volumes */
+	WIRE_FIND,      /* struct wire_find */
+	WIRE_LOAD,      /* struct wire_loads */
+	WIRE_VOLUMES,   /* struct wire_volumes */
 	WIRE_MOVED,     /* struct wire_moved (move.h); only about an order of this manager */
 	/* manager -> agent */
 	WIRE_WELCOME = 32, /* struct wire_welcome */
@@ -53,20 +53,18 @@ struct wire_welcome {
 	int64_t heartbeat_ns; /* send a heartbeat this often */
 	uint32_t data_path_port;
 	SCH_LIST(struct wire_manager) managers;
-	node_id leader;       /* with WIRE_ELSEWHERE; empty: unknown */
+	node_id leader;     /* with WIRE_ELSEWHERE; empty: unknown */
 	enum wire_role role; /* that this node should have */
-	uint64_t member;      /* Raft id, for a manager */
-	struct bytes roots;   /* root certificates to trust, DER; the first one issues certificates */
-	bool finds;           /* this manager answers WIRE_FIND */
-	bool loads;           /* this manager wants WIRE_LOAD */
-	bool volumes;         /* this manager wants WIRE_VOLUMES */
-	bool confirms;        /* and answers those that have a number */
+	uint64_t member;    /* Raft id, for a manager */
+	struct bytes roots; /* root certificates to trust, DER; the first one issues certificates */
+	/* These are always true. A node of 0.5.0 sends WIRE_FIND, WIRE_LOAD and WIRE_VOLUMES only if they are. */
+	bool finds, loads, volumes, confirms;
 	int64_t cert_life_ns; /* of new certificates; 0: not said */
 	cluster_id epoch;     /* epoch_name(); empty: not said */
 	bool clone; /* another machine is this node: an empty assignment follows, then the end of the connection */
 };
 
-#define WIRE_PING "ping" /* wire_call.what; answered by NET_END at once, also by releases that do not know it */
+#define WIRE_PING "ping" /* wire_call.what; answered by NET_END at once */
 
 /* Opens a stream from manager to agent. */
 struct wire_call {
@@ -93,8 +91,7 @@ struct wire_end {
 
 /*
  * What a node asks of the store for an address lease. The manager answers each with a WIRE_RAN of the same number:
- * CREATE once the task has its addresses and its node has been confirmed. Nodes of earlier releases also ask for whole
- * containers, and only they send START.
+ * CREATE once the task has its addresses and its node has been confirmed. No node sends START; it only keeps its number.
  */
 enum wire_run_op { WIRE_RUN_CREATE, WIRE_RUN_START, WIRE_RUN_RENAME, WIRE_RUN_REMOVE, WIRE_RUN_MAX };
 struct wire_ran {
@@ -164,7 +161,7 @@ struct wire_load {
 	bool in_use;         /* that was in the last second; the node reports when it ends */
 	uint64_t ended;      /* connections that ended in a second */
 	uint64_t waiting;    /* open ones that wait for an answer; counted when tasks use all their CPU */
-	bool arrivals;       /* the node measures the following; earlier releases do not */
+	bool arrivals;       /* always true; a leader of 0.5.0 reads the following only then */
 	uint64_t arrived;    /* connections of clients that came since the last look */
 	bool asked;          /* clients have used their open connections in the last seconds */
 };
@@ -238,10 +235,10 @@ struct wire_volumes {
 	SCH_LIST(struct wire_volume) volumes;
 	bool partial;    /* the node has more than these */
 	uint64_t number; /* not 0: the leader answers with WIRE_RAN when it has stored the report and sent WIRE_MOVES */
-	char *standalone;                 /* the name of one of its standalone containers; NULL: it has none */
-	uint64_t armed, frozen;           /* as in struct md_fence */
-	SCH_LIST(struct wire_data) data;  /* since MD_PROOF_LEVEL */
-	SCH_LIST(struct wire_path) paths; /* since MD_IDENTITY_LEVEL */
+	char *standalone;       /* the name of one of its standalone containers; NULL: it has none */
+	uint64_t armed, frozen; /* as in struct md_fence */
+	SCH_LIST(struct wire_data) data;
+	SCH_LIST(struct wire_path) paths;
 };
 /* These two return NULL if the report, which may be NULL, has no such entry. */
 const struct wire_volume *wire_volume_named(const struct wire_volumes *report, const char *name);

@@ -298,9 +298,9 @@ static void a_removed_node_gets_nothing_more(void **state)
 
 /* ---- requests to the leader ---- */
 
-static void welcome(bool finds)
+static void welcome(void)
 {
-	rpc_leader_welcomed(&f.leader, f.node.conn, &(struct wire_welcome){ .finds = finds });
+	rpc_leader_welcomed(&f.leader, f.node.conn);
 }
 
 static void a_lease_says_whether_it_may_have_taken_effect(void **state)
@@ -313,7 +313,7 @@ static void a_lease_says_whether_it_may_have_taken_effect(void **state)
 	rpc_leader_lost(&f.leader);
 	assert_int_equal(outcome(), MESH_E_NO_LEADER);
 	rpc_leader_run(&f.leader, &run, true, on_done, NULL);
-	welcome(false);
+	welcome();
 	UNTIL(f.messages == 1);
 	rpc_leader_found(&f.leader, &(struct wire_found){ f.leader.pending.last });
 	rpc_leader_ran(&f.leader, &(struct wire_ran){ f.leader.pending.last, MESH_E_CONFLICT });
@@ -332,10 +332,10 @@ static void on_found(void *arg, const struct wire_found *found)
 static void a_leader_gets_only_what_it_takes(void **state)
 {
 	(void)state;
-	welcome(false);
 	assert_false(rpc_leader_send(&f.leader, WIRE_LOAD, &(struct wire_loads){ 0 }));
 	assert_null(rpc_leader_find(&f.leader, "web", on_found, NULL));
-	welcome(true);
+	welcome();
+	assert_false(rpc_leader_send(&f.leader, WIRE_MOVED, NULL));
 	rpc_leader_cancel(rpc_leader_find(&f.leader, "web", on_found, NULL));
 	uint32_t number = rpc_leader_find(&f.leader, "web", on_found, NULL)->number;
 	rpc_leader_found(&f.leader, &(struct wire_found){ number - 1 });
@@ -355,9 +355,9 @@ static void needs_are_asked_until_a_leader_can_tell(void **state)
 	(void)state;
 	struct rpc_request *r = rpc_leader_needs(&f.leader, on_needs, &f.ends);
 	rpc_request_extend(r, HOUR_MS);
-	welcome(true);
+	welcome();
 	rpc_leader_lost(&f.leader);
-	welcome(true);
+	welcome();
 	rpc_leader_found(&f.leader, &(struct wire_found){ r->number });
 	UNTIL(f.messages == 3);
 	rpc_leader_found(&f.leader, &(struct wire_found){ r->number, .needs = &(struct wire_needs){ 0 } });

@@ -12,7 +12,6 @@
 #include "control/model/labels/labels.h"
 #include "control/model/objects/bans.h"
 #include "control/model/objects/cluster.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 #include "control/model/wire/tasks.h"
@@ -719,28 +718,31 @@ static void tasks_change_while_it_learns_of_them(void **state)
 	}
 }
 
-static void only_releases_that_know_bans_get_them(void **state)
+static void connect_known(struct world *w, int node)
+{
+	const struct md_node_description is = { .level = store_level_known };
+	disp_connect(w->d, id_of('n', node), "172.31.0.11", &is, w->now);
+}
+
+static void nodes_get_the_bans(void **state)
 {
 	struct world *w = *state;
-	struct md_node_description knows = { .level = MD_BANS_LEVEL };
 	struct store_tx *tx = begin(w);
 	struct md_bans *l = store_tx_create(tx, STORE_BANS, id_of('x', 1));
 	LIST_ADD(&l->bans)->address = xstrdup("192.0.2.7");
 	commit_tx(w->store, tx);
-	connect_node(w, 1);
-	assert_int_equal(listen_to(w, 1).bans, 0);
-	disp_connect(w->d, id_of('n', 1), "172.31.0.11", &knows, w->now);
+	connect_known(w, 1);
 	assert_int_equal(listen_to(w, 1).bans, 1);
 }
 
-/* Task 1 serves on n1, which is of the given level. */
-static void serve_at_level(struct world *w, unsigned level)
+/* Task 1 serves on n1. */
+static void serve_on_n1(struct world *w)
 {
 	struct store_tx *tx = begin(w);
-	((struct md_cluster *)store_tx_create(tx, STORE_CLUSTER, id_of('c', 1)))->level = MD_FORMER_LEVEL;
+	((struct md_cluster *)store_tx_create(tx, STORE_CLUSTER, id_of('c', 1)))->level = store_level_known;
 	add_task(tx, 2, 1); /* the node stays on the network */
 	commit_tx(w->store, tx);
-	disp_connect(w->d, id_of('n', 1), "172.31.0.11", &(struct md_node_description){ .level = level }, w->now);
+	connect_known(w, 1);
 	say(w, 1, 1, MD_TASK_RUNNING, MD_TRAFFIC_SERVING);
 	step(w);
 	struct heard h = listen_to(w, 1);
@@ -750,13 +752,14 @@ static void serve_at_level(struct world *w, unsigned level)
 	assert_true(task(w, 1)->known);
 }
 
-/* n2 and n3 are of an earlier release. */
 static void an_order_waits_for_the_route_and_the_thumbprint(void **state)
 {
 	struct world *w = *state;
-	disp_connect(w->d, id_of('n', 1), "172.31.0.11", &(struct md_node_description){ .level = MD_DOOR_LEVEL },
-	             w->now);
-	connect_node(w, 2);
+	connect_known(w, 1);
+	for (int node = 2; node <= 3; node++) {
+		connect_known(w, node);
+		disp_leave(w->d, id_of('n', node), w->now);
+	}
 	for (int i = 0; i < 2; i++) {
 		step(w);
 		disp_ack(w->d, id_of('n', 1), version_of(w, 1), w->now);
@@ -788,7 +791,7 @@ static void an_order_waits_for_the_route_and_the_thumbprint(void **state)
 static void a_stopped_task_leaves_a_former_address(void **state)
 {
 	struct world *w = *state;
-	serve_at_level(w, MD_FORMER_LEVEL);
+	serve_on_n1(w);
 	want(w, 1, MD_TASK_REMOVE);
 	assert_true(listen_to(w, 1).former == INT64_MAX);
 	say(w, 1, 1, MD_TASK_SHUTDOWN, MD_TRAFFIC_NONE);
@@ -804,8 +807,7 @@ static void a_stopped_task_leaves_a_former_address(void **state)
 	w->d = disp_new(w->store, &config, w->now);
 	while (!disp_learn(w->d, 1))
 		;
-	disp_connect(w->d, id_of('n', 1), "172.31.0.11", &(struct md_node_description){ .level = MD_FORMER_LEVEL },
-	             w->now);
+	connect_known(w, 1);
 	assert_true(listen_to(w, 1).former == 62 * NS_PER_SEC);
 	store_tx_delete(tx = begin(w), STORE_FORMER, id_of('t', 1));
 	commit_tx(w->store, tx);
@@ -815,7 +817,7 @@ static void a_stopped_task_leaves_a_former_address(void **state)
 static void a_task_that_fails_leaves_none(void **state)
 {
 	struct world *w = *state;
-	serve_at_level(w, MD_FORMER_LEVEL);
+	serve_on_n1(w);
 	say(w, 1, 1, MD_TASK_FAILED, MD_TRAFFIC_NONE);
 	step(w);
 	want(w, 1, MD_TASK_SHUTDOWN);
@@ -823,53 +825,11 @@ static void a_task_that_fails_leaves_none(void **state)
 	assert_true(listen_to(w, 1).former == 0 && !store_count(w->store, STORE_FORMER));
 }
 
-static void only_releases_that_know_former_addresses_get_them(void **state)
-{
-	struct world *w = *state;
-	serve_at_level(w, MD_FORMER_LEVEL - 1);
-	want(w, 1, MD_TASK_SHUTDOWN);
-	struct heard h = listen_to(w, 1);
-	assert_true(h.endpoint_state == DP_DRAINING && !h.former);
-	disp_ack(w->d, id_of('n', 1), h.version, w->now);
-	step(w);
-	assert_true(task(w, 1)->drained);
-}
-
-static void subjects_and_driver_causes_wait_for_their_level(void **state)
-{
-	struct world *w = *state;
-	serve_at_level(w, MD_MEMBERS_LEVEL);
-	for (unsigned level = MD_MEMBERS_LEVEL - 1; level <= MD_MEMBERS_LEVEL; level++) {
-		struct store_tx *tx = begin(w);
-		((struct md_cluster *)store_tx_edit(tx, STORE_CLUSTER, id_of('c', 1)))->level = level;
-		commit_tx(w->store, tx);
-
-		struct wire_status st = { 0 };
-		struct wire_task_status *t = LIST_ADD(&st.tasks);
-		mesh_id_set(t->task.s, id_of('t', 1));
-		t->status = (struct md_task_status){ .state = MD_TASK_RUNNING, .subject = xstrdup("/data") };
-		disp_status(w->d, id_of('n', 1), &st);
-		sch_clear(&wire_status_schema, &st);
-
-		step(w);
-		assert_int_equal(task(w, 1)->status.subject != NULL, level == MD_MEMBERS_LEVEL);
-
-		struct md_node_description is = { .driver_cause = CAUSE_BPF_VERIFIER,
-			                          .driver_failure = (char[]){ "R5" } };
-		disp_connect(w->d, id_of('n', 1), "172.31.0.11", &is, w->now);
-		step(w);
-		const struct md_node *n = store_get(w->store, STORE_NODE, id_of('n', 1));
-		assert_int_equal(n->description.driver_cause != CAUSE_NONE, level == MD_MEMBERS_LEVEL);
-		assert_int_equal(n->description.driver_failure != NULL, level == MD_MEMBERS_LEVEL);
-	}
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 		T(snapshot_holds_only_what_a_node_needs),
-		T(subjects_and_driver_causes_wait_for_their_level),
 		T(interest_comes_and_goes_with_tasks),
 		T(a_task_stops_only_after_all_nodes_acknowledged),
 		T(a_task_is_known_once_all_nodes_acknowledged_that_it_serves),
@@ -884,11 +844,10 @@ int main(void)
 		T(a_closed_session_leaves_traffic_alone),
 		T(old_news_does_not_turn_time_back),
 		T(a_refused_step_is_put_together_again),
-		T(only_releases_that_know_bans_get_them),
+		T(nodes_get_the_bans),
 		T(an_order_waits_for_the_route_and_the_thumbprint),
 		T(a_stopped_task_leaves_a_former_address),
 		T(a_task_that_fails_leaves_none),
-		T(only_releases_that_know_former_addresses_get_them),
 		T(large_configs_wait_for_the_connection),
 		T(aliases_are_filled_in),
 		T(a_rule_names_the_own_stack_and_whole_pods),

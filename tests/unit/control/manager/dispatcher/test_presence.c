@@ -2,7 +2,6 @@
 /* The dispatcher and the orchestrator together, when nodes fall silent. The heartbeat period is 5 s. */
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/orchestrator/tasks/lost.h"
-#include "control/model/objects/levels.h"
 #include "control/model/wire/tasks.h"
 #include "tests/support/orch_services.h"
 
@@ -23,7 +22,7 @@ struct cluster {
 	int nodes;
 	enum link link[NODES];
 	node_id id[NODES];
-	bool mute[NODES];   /* it says nothing about probes, like an earlier release */
+	bool mute[NODES];   /* it says nothing about probes */
 	bool probed[NODES]; /* as n0 was told last */
 	int traffic[NODES]; /* the state of the node's endpoint that n0 was told last; -1: removed */
 };
@@ -328,7 +327,7 @@ static void managers_that_have_booted_note_whom_they_have_not_heard(void **state
 	for (int booted = 0; booted < 2; booted++) {
 		struct cluster *c = cluster(3);
 		WORLD_EDIT(&c->w, STORE_CLUSTER, store_cluster(c->w.s)->meta.id, struct md_cluster, x,
-		           x->level = MD_REBOOT_LEVEL);
+		           x->level = store_level_known);
 		pass(c);
 		WORLD_EDIT(&c->w, STORE_NODE, c->id[2].s, struct md_node, n, strs_add(&n->fence.volumes, "rows"));
 		WORLD_EDIT(&c->w, STORE_NODE, c->id[0].s, struct md_node, n,
@@ -718,25 +717,19 @@ static void a_replacement_is_an_attempt(void **state)
 	assert_int_equal(tasks(c, "web"), 2);
 }
 
-static void the_cause_of_a_message_is_stored_from_its_level_on(void **state)
+static void the_message_of_a_silent_node_follows_the_doubt(void **state)
 {
+	struct cluster *c = cluster(5);
 	(void)state;
-	for (unsigned level = MD_MEMBERS_LEVEL - 1; level <= MD_MEMBERS_LEVEL; level++) {
-		struct cluster *c = cluster(5);
-		WORLD_EDIT(&c->w, STORE_CLUSTER, store_cluster(c->w.s)->meta.id, struct md_cluster, x,
-		           x->level = level);
-		for (int k = 1; k < 5; k++)
-			c->link[k] = CUT;
-		run(c, 40 * SEC);
-		assert_int_equal(status(c, 3)->cause, level == MD_MEMBERS_LEVEL ? CAUSE_NO_HEARTBEAT : CAUSE_NONE);
+	for (int k = 1; k < 5; k++)
+		c->link[k] = CUT;
+	run(c, 40 * SEC);
+	assert_int_equal(status(c, 3)->cause, CAUSE_NO_HEARTBEAT);
 
-		connect_node(c, 1);
-		connect_node(c, 2);
-		run(c, 5 * SEC);
-		assert_string_equal(status(c, 3)->message, "no heartbeat");
-		if (level < MD_MEMBERS_LEVEL)
-			teardown(NULL);
-	}
+	connect_node(c, 1);
+	connect_node(c, 2);
+	run(c, 5 * SEC);
+	assert_string_equal(status(c, 3)->message, "no heartbeat");
 }
 
 int main(void)
@@ -744,7 +737,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 #define T(f) cmocka_unit_test_teardown(f, teardown)
 		T(tasks_are_replaced_after_three_periods),
-		T(the_cause_of_a_message_is_stored_from_its_level_on),
+		T(the_message_of_a_silent_node_follows_the_doubt),
 		T(replaced_tasks_get_replies_while_their_machine_answers),
 		T(a_node_that_returns_in_time_finds_nothing_changed),
 		T(a_machine_that_answers_again_has_time_to_connect),

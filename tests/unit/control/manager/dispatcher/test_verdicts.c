@@ -5,7 +5,6 @@
 #include "control/model/labels/pod.h"
 #include "control/model/labels/ready.h"
 #include "control/model/objects/cluster.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 #include "control/model/wire/tasks.h"
 #include "tests/support/commit.h"
@@ -54,9 +53,9 @@ static void settle(void)
 	} while (disp_pending(disp));
 }
 
-static void connect_at(int node, unsigned level)
+static void connect_node(int node)
 {
-	disp_connect(disp, nodes[node], "192.0.2.1", &(struct md_node_description){ .level = level }, now);
+	disp_connect(disp, nodes[node], "192.0.2.1", &(struct md_node_description){ .level = store_level_known }, now);
 	settle();
 }
 
@@ -105,7 +104,7 @@ static int setup(void **state)
 	now = NS_PER_SEC;
 
 	struct store_tx *tx = store_tx_new(store, now);
-	((struct md_cluster *)store_tx_create(tx, STORE_CLUSTER, ID("c1")))->level = MD_MEMBERS_LEVEL;
+	((struct md_cluster *)store_tx_create(tx, STORE_CLUSTER, ID("c1")))->level = store_level_known;
 	commit_tx(store, tx);
 
 	tx = store_tx_new(store, now);
@@ -119,8 +118,8 @@ static int setup(void **state)
 	disp = disp_new(store, &config, now);
 	while (!disp_learn(disp, 1))
 		;
-	connect_at(1, MD_MEMBERS_LEVEL);
-	connect_at(2, MD_MEMBERS_LEVEL);
+	connect_node(1);
+	connect_node(2);
 	report(1, PASSES);
 	report(2, FAILS);
 	return 0;
@@ -142,16 +141,6 @@ static void a_pod_is_ready_as_one(void **state)
 	assert_true(seen[3].unready);
 }
 
-static void an_older_node_gets_no_last_resort(void **state)
-{
-	(void)state;
-	assert_int_equal(seen[2].state, DP_DRAINING);
-	connect_at(2, MD_MEMBERS_LEVEL - 1);
-	assert_int_equal(seen[1].state, DP_SERVING);
-	assert_int_equal(seen[2].state, DP_STARTING);
-	assert_false(seen[2].runs);
-}
-
 static void an_old_verdict_yields_to_a_current_one(void **state)
 {
 	(void)state;
@@ -161,7 +150,7 @@ static void an_old_verdict_yields_to_a_current_one(void **state)
 
 	report(2, PASSES);
 	assert_true(seen[1].unready && seen[3].unready);
-	connect_at(1, MD_MEMBERS_LEVEL);
+	connect_node(1);
 	assert_true(seen[1].unready);
 	report(1, PASSES);
 	assert_int_equal(seen[1].state, DP_SERVING);
@@ -171,7 +160,7 @@ static void a_node_that_was_cut_off_must_report_again(void **state)
 {
 	(void)state;
 	node_1_is_silent(8);
-	connect_at(1, MD_MEMBERS_LEVEL);
+	connect_node(1);
 	disp_beat(disp, nodes[1], now);
 	settle();
 	assert_true(seen[1].unready);
@@ -198,7 +187,6 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		T(a_pod_is_ready_as_one),
-		T(an_older_node_gets_no_last_resort),
 		T(an_old_verdict_yields_to_a_current_one),
 		T(a_node_that_was_cut_off_must_report_again),
 		T(a_connection_that_outlasts_the_silence_needs_no_report),

@@ -243,9 +243,10 @@ static void an_old_release_does_not_become_a_manager(void **state)
 	(void)state;
 	struct store_tx *tx = store_tx_new(store, 1);
 	struct md_cluster *c = store_tx_create(tx, STORE_CLUSTER, "x");
-	c->level = 3;
+	c->level = store_level_known;
 	struct md_node *n = store_tx_create(tx, STORE_NODE, "old");
 	n->description.hostname = xstrdup("n4");
+	n->description.level = store_level_known - 1;
 	n->status.state = MD_NODE_READY;
 	commit_tx(store, tx);
 	assert_int_equal(members_may_come(store, store_get(store, STORE_NODE, "old"), &err), MESH_E_VERSION);
@@ -255,7 +256,7 @@ static void an_old_release_does_not_become_a_manager(void **state)
 	smap_set(&labels, "mesh.managers", "3");
 	assert_false(heal(&labels, why));
 	tx = store_tx_new(store, 1);
-	((struct md_node *)store_tx_edit(tx, STORE_NODE, "old"))->description.level = 3;
+	((struct md_node *)store_tx_edit(tx, STORE_NODE, "old"))->description.level = store_level_known;
 	commit_tx(store, tx);
 	assert_int_equal(members_may_come(store, store_get(store, STORE_NODE, "old"), &err), 0);
 	assert_true(heal(&labels, why));
