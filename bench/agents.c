@@ -18,6 +18,7 @@
 #include "base/core/map.h"
 #include "base/core/mem.h"
 #include "base/core/version.h"
+#include "control/manager/store/store.h"
 #include "control/model/wire/hello.h"
 #include "control/model/wire/tasks.h"
 #include "control/net/ca.h"
@@ -148,6 +149,7 @@ static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
 	struct agent *a = arg;
 	char name[32], addr[32], arch[] = "x86_64", os[] = "linux";
 	struct wire_hello h = { .meshd_version = (char *)(uintptr_t)mesh_version };
+	h.description.level = store_level_known;
 
 	(void)c, (void)peer;
 	snprintf(name, sizeof(name), "sim-%u", a->number);

@@ -10,7 +10,7 @@ void migrate_level(struct store_tx *tx)
 {
 	const struct store *s = store_tx_base(tx);
 	const struct md_cluster *was = store_cluster(s);
-	if (!was || store_level(s) >= STORE_LEVEL_OLDEST)
+	if (!was || !store_level_too_old(store_level(s)))
 		return;
 
 	struct md_cluster *c = store_tx_edit(tx, STORE_CLUSTER, was->meta.id);

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: how a connection between nodes begins. TLS runs in the daemon only after the other end's preface has held. All
- *       others get a confined process: machines that join, nodes of 0.2.0, second calls, and strangers.
+ *       others get a confined process: machines that join, second calls, and strangers.
  */
 #include <errno.h>
 
 #include "base/core/mem.h"
 #include "base/os/clock.h"
+#include "control/model/wire/too_old.h"
 #include "control/net/conn_uv.h"
 
 #define TLS_FIRST_BYTE 0x16
@@ -14,7 +15,7 @@
 /* A client without a certificate cannot make this node allocate NET_FRAME_MAX. */
 #define ANONYMOUS_FRAME_MAX (64u << 10)
 #define HELLO_MIN 1
-#define HELLO_MAX 1
+#define HELLO_MAX 2 /* Version 2 has the same frames. With it a node says that it is later than 0.5.0. */
 
 /* ---- after TLS ---- */
 
@@ -57,6 +58,11 @@ static void verify(struct net_conn *c)
 		rc = mesh_fail(&e, MESH_E_TLS, "node %s is not a manager", c->peer.node.s);
 	else if (!rc && c->expect[0] && strcmp(c->expect, NET_EXPECT_MANAGER) && strcmp(c->expect, c->peer.node.s))
 		rc = mesh_fail(&e, MESH_E_TLS, "node %s answers where node %s was expected", c->peer.node.s, c->expect);
+	/* Nodes sign prefaces since 0.3.0, so only a machine that joins ends its handshake in a confined process. */
+	if (!rc && c->process && !c->peer.anonymous && !net_identity_self(c->id)->anonymous) {
+		CLEAN_FREE char *who = xasprintf("node %s", c->peer.node.s);
+		rc = too_old_fail(&e, who, NULL);
+	}
 	if (!rc && c->listener) {
 		rc = c->owner->accept(c->listener, &c->peer, &c->ops, &c->arg);
 		if (rc)
@@ -77,7 +83,7 @@ static void verify(struct net_conn *c)
 	frame_wr_put(&c->plain, FRAME_URGENT, NET_HELLO, 0, hello.data, hello.len);
 }
 
-/* Does the rest of a hello hold a time that is about the one here? Earlier releases send none. */
+/* Does the rest of a hello hold a time that is about the one here? */
 static bool clocks_agree(struct rd r)
 {
 	uint64_t there = rd_u64(&r), here = (uint64_t)(clock_wall_ns() / NS_PER_SEC);
@@ -98,6 +104,8 @@ int conn_take_hello(struct net_conn *c, const struct frame *f, struct mesh_err *
 		                 HELLO_MIN, HELLO_MAX);
 	if (c->early && !c->server)
 		return mesh_fail(err, MESH_E_TLS, "%s", c->early);
+
+	c->peer.may_be_too_old = max < 2;
 	return 0;
 }
 

@@ -11,6 +11,7 @@
 #define BACKLOG 128
 /* Limit of handshakes in progress. */
 #define PENDING_MAX 256
+constexpr uint64_t VERSION_LOG_EVERY_MS = 600'000;
 
 struct net_listener {
 	uv_tcp_t tcp;
@@ -20,6 +21,7 @@ struct net_listener {
 	void (*on_refused)(void *arg, const struct net_peer *peer, const struct mesh_err *err);
 	void *arg;
 	struct VEC(struct net_conn *) pending;
+	uint64_t version_log_at_ms; /* uv_now */
 	bool closing, tcp_closed;
 	void (*close_cb)(void *arg);
 	void *close_arg;
@@ -54,6 +56,17 @@ static int on_verified(struct net_listener *l, const struct net_peer *peer, cons
 	return 0;
 }
 
+/* A node that is too old calls again and again until it is upgraded. */
+static void log_refusal(struct net_listener *l, const struct mesh_err *err)
+{
+	if (err->code == MESH_E_VERSION) {
+		if (uv_now(l->loop) < l->version_log_at_ms)
+			return;
+		l->version_log_at_ms = uv_now(l->loop) + VERSION_LOG_EVERY_MS;
+	}
+	log_warn("connection refused reason=\"%s\"", err->msg);
+}
+
 static void on_gone(struct net_listener *l, struct net_conn *c, const struct mesh_err *err)
 {
 	vec_remove_item(&l->pending, c);
@@ -61,7 +74,7 @@ static void on_gone(struct net_listener *l, struct net_conn *c, const struct mes
 		if (l->on_refused)
 			l->on_refused(l->arg, net_peer_of(c), err);
 		else
-			log_warn("connection refused reason=\"%s\"", err->msg);
+			log_refusal(l, err);
 	}
 	if (l->closing)
 		finish_close(l);

@@ -52,7 +52,8 @@ struct net_peer {
 	cluster_id cluster;
 	node_id node;
 	bool manager;
-	char addr[64];                 /* "172.31.1.12:41876" */
+	bool may_be_too_old; /* It runs 0.4.0 or 0.5.0, whose hellos are the same. This is known from on_open on. */
+	char addr[64];       /* "172.31.1.12:41876" */
 	int64_t not_before, not_after; /* ns */
 };
 

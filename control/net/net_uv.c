@@ -106,12 +106,9 @@ static void name_proxy(struct net_conn *c)
 	if (awaits_preface(c) && c->err.code == MESH_E_TIMEOUT)
 		hint = "the daemon there hangs, or a proxy or firewall holds back what does not begin as TLS";
 	else if (c->attempt == CONN_SECOND_CALL && (c->err.code == MESH_E_CLOSED || c->err.code == -ECONNRESET))
-		hint = "if a proxy has that port, it cannot reach its node, or it passes only TLS to a node of 0.3.0, "
-		       "which needs an upgrade for that";
+		hint = "if a proxy has that port, it cannot reach its node";
 	else if (c->attempt == CONN_INVITED && c->err.code != MESH_E_TLS)
-		hint = "its preface did not get through: upgrade a node of 0.3.0 that calls through a proxy for TLS, "
-		       "or "
-		       "let the proxy pass plain TCP";
+		hint = "its preface did not get through: let the proxy pass plain TCP";
 	if (!hint)
 		return;
 

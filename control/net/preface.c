@@ -2,6 +2,7 @@
 #include "control/net/preface.h"
 
 #include "base/core/mem.h"
+#include "control/model/wire/too_old.h"
 #include "control/net/crypto.h"
 
 #define MAGIC "mesh"
@@ -60,7 +61,7 @@ static int wrap(struct preface *p, const struct net_identity *id, enum preface_k
 int preface_wrap(struct preface *p, const struct net_identity *id, struct buf *b, struct mesh_err *err)
 {
 	if (!p->sent)
-		return wrap(p, id, p->response ? PREFACE_CHALLENGE : PREFACE_FLIGHT, b, err);
+		return wrap(p, id, p->server ? PREFACE_CHALLENGE : PREFACE_FLIGHT, b, err);
 	if (p->server || !p->response)
 		return 0;
 
@@ -117,13 +118,14 @@ static int check(struct preface *p, const struct net_identity *id, uint8_t kind,
 	return 0;
 }
 
-static void read_server_name(struct preface *p, const struct rd *flight)
+/* Returns whether the client says that it responds to a challenge. */
+static bool read_server_name(struct preface *p, const struct rd *flight)
 {
 	const uint8_t *name = memmem(flight->p, rd_left(flight), TLS_RESPONDER_NAME, strlen(TLS_RESPONDER_NAME));
 
-	p->response = name;
 	if (name && name - flight->p > TLS_STAMP_BYTES && name[-1] == '.')
 		memcpy(p->stamp, name - 1 - TLS_STAMP_BYTES, TLS_STAMP_BYTES);
+	return name;
 }
 
 int preface_unwrap(struct preface *p, const struct net_identity *id, struct buf *b, struct mesh_err *err)
@@ -154,10 +156,12 @@ int preface_unwrap(struct preface *p, const struct net_identity *id, struct buf 
 		return mesh_fail(err, MESH_E_TLS, "refused this node: %s", said.msg);
 	}
 
-	if (p->server && kind == PREFACE_FLIGHT)
-		read_server_name(p, &r);
-	else
-		p->response = kind == PREFACE_CHALLENGE;
+	if (kind == PREFACE_FLIGHT && !p->server)
+		return too_old_fail(err, "the node that was called", NULL);
+	if (kind == PREFACE_FLIGHT && !read_server_name(p, &r))
+		return too_old_fail(err, "the calling node", NULL);
+
+	p->response = kind != PREFACE_RESPONSE;
 	p->held = true;
 	buf_consume(b, (size_t)(r.p - b->data));
 	return 1;
@@ -165,9 +169,6 @@ int preface_unwrap(struct preface *p, const struct net_identity *id, struct buf 
 
 bool preface_is_later(const struct preface *a, const struct preface *b)
 {
-	/* Between flights of 0.4.0, only the order of their arrival is known. */
-	if (!b->stamp[0])
-		return true;
 	return memcmp(a->stamp, b->stamp, TLS_STAMP_BYTES) > 0;
 }
 

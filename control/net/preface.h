@@ -6,7 +6,6 @@
  *         place of the proof. A signature covers the direction, the kind, the payload and the signature before it.
  * Replay: the client's first flight can be recorded. Its response signs the server's signature, which is never the same,
  *         so a recording brings no other byte to wolfSSL. That needs no time, counter or further round trip.
- * Older:  0.3.0 knows no challenge. So a server sends one only to a client whose signed flight has TLS_RESPONDER_NAME.
  */
 #pragma once
 
@@ -19,10 +18,10 @@
 #define PREFACE_INVITATION "mesh\0\0\0"
 
 enum preface_kind {
-	PREFACE_FLIGHT = 1,
-	PREFACE_REFUSAL,   /* from the server; its payload is that of NET_ERROR */
-	PREFACE_CHALLENGE, /* the server's flight, which asks for a response */
-	PREFACE_RESPONSE,  /* the client's second flight */
+	PREFACE_FLIGHT = 1, /* the client's first flight */
+	PREFACE_REFUSAL,    /* from the server; its payload is that of NET_ERROR */
+	PREFACE_CHALLENGE,  /* the server's flight, which asks for a response */
+	PREFACE_RESPONSE,   /* the client's second flight */
 };
 /* One end of a connection. All but server is zero at first. */
 struct preface {
@@ -42,8 +41,8 @@ int preface_wrap(struct preface *p, const struct net_identity *id, struct buf *b
 /* Replaces b with a server's signed refusal; with nothing if it cannot sign. */
 void preface_refuse(struct preface *p, const struct net_identity *id, const struct mesh_err *why, struct buf *b);
 /*
- * b: all that has come. 1: it is now for TLS. 0: more must come. MESH_E_PROTOCOL: it is no preface. Other errors: the
- * proof does not hold, or the server has refused.
+ * b: all that has come. 1: it is now for TLS. 0: more must come. MESH_E_PROTOCOL: it is no preface. MESH_E_VERSION: the
+ * other end is too old to know challenges. Other errors: the proof does not hold, or the server has refused.
  */
 int preface_unwrap(struct preface *p, const struct net_identity *id, struct buf *b,
                    struct mesh_err *err) MESH_MUST_CHECK;

@@ -23,13 +23,13 @@ struct tls {
 };
 
 /*
- * A node that can sign its first flight (preface.h) puts this into the server name of each ClientHello. Old nodes, joining
- * ones and users do not. monitor.h has the reason.
+ * A node that can sign its first flight (preface.h) puts this into the server name of each ClientHello. Machines that
+ * join and users do not. monitor.h has the reason.
  */
 #define TLS_SIGNER_NAME "signer.mesh.invalid"
 /* With this name a client says that it responds to a challenge (preface.h). */
 #define TLS_RESPONDER_NAME "responder." TLS_SIGNER_NAME
-/* A label of so many hex digits stands before that name, with the time of the call in nanoseconds. 0.4.0 sends none. */
+/* A label of so many hex digits stands before that name, with the time of the call in nanoseconds. */
 #define TLS_STAMP_BYTES 16
 
 int tls_init(struct tls *t, struct net_identity *id, bool server, struct mesh_err *err) MESH_MUST_CHECK;

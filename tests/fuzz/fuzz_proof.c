@@ -82,8 +82,10 @@ static void pass_flight(struct preface *from, struct preface *to, const void *da
 static bool as_flight(const uint8_t *data, size_t size, bool refuses)
 {
 	struct preface client = { 0 }, server = { .server = true };
-	pass_flight(&client, &server, data, size);
-	bool challenged = server.response;
+	CLEAN_BUF struct buf first = { 0 };
+	buf_put(&first, data, size);
+	buf_puts(&first, TLS_RESPONDER_NAME); /* A client without it is refused. */
+	pass_flight(&client, &server, first.data, first.len);
 
 	if (refuses) {
 		CLEAN_BUF struct buf b = { 0 };
@@ -98,7 +100,7 @@ static bool as_flight(const uint8_t *data, size_t size, bool refuses)
 
 	preface_fini(&client);
 	preface_fini(&server);
-	return challenged && !refuses;
+	return !refuses;
 }
 
 /* The input follows a recorded flight. */

@@ -23,6 +23,7 @@
 #include "base/os/clock.h"
 #include "base/core/mem.h"
 #include "base/core/version.h"
+#include "control/manager/store/store.h"
 #include "control/model/wire/hello.h"
 #include "control/model/wire/peer.h"
 #include "control/model/wire/tasks.h"
@@ -56,6 +57,7 @@ static void send_hello(void)
 	char name[] = "peer", arch[] = "x86_64", os[] = "linux";
 	struct wire_hello h = { .meshd_version = (char *)(uintptr_t)mesh_version };
 	h.description.hostname = name;
+	h.description.level = store_level_known;
 	h.description.platform.architecture = arch;
 	h.description.platform.os = os;
 	send_message(WIRE_HELLO, &h);
@@ -109,7 +111,7 @@ static void on_welcome(void)
 
 static void on_open(void *unused, struct net_conn *c, const struct net_peer *peer)
 {
-	struct peer_hello h = { .member = 7 };
+	struct peer_hello h = { .member = 7, .level = store_level_known };
 	struct buf b = { 0 };
 	(void)unused, (void)peer;
 	conn = c;

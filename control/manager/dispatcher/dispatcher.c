@@ -504,6 +504,15 @@ void disp_disconnect(struct disp *d, const char *node, bool closed, int64_t now)
 	d->wake = true;
 }
 
+void disp_refuse(struct disp *d, const char *node, int64_t now)
+{
+	struct session *s = session_of(d, node);
+	if (!s || s->is.connected)
+		return; /* The caller is a clone, or the node's last connection has yet to time out. */
+
+	d->wake |= presence_refused(&s->is, &d->config, now);
+}
+
 void disp_leave(struct disp *d, const char *node, int64_t now)
 {
 	struct session *s = session_of(d, node);

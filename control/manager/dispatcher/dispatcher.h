@@ -13,6 +13,8 @@
  *          it is DISCONNECTED, after down_ns DOWN. If its connection was closed, the machine may still run: its tasks keep
  *          their traffic, and it is DISCONNECTED after closed_ns. While most nodes are missed, none becomes DOWN, for
  *          doubt_ns at most. presence.h has the rules.
+ * Too old: a node that is refused for its version cannot be told to stop its tasks. So it is DISCONNECTED, and none of them
+ *          is replaced, while it calls or other nodes reach it. Draining it ends that.
  * Times:   of a clock that stops while the leader does not run (control/loop/loop_time.h), so that a pause of the leader makes no
  *          node DOWN.
  */
@@ -49,6 +51,8 @@ void disp_connect(struct disp *d, const char *node, const char *addr, const stru
                   int64_t now_ns);
 /* closed: the other end closed or reset the connection; false: it timed out. */
 void disp_disconnect(struct disp *d, const char *node, bool closed, int64_t now_ns);
+/* The node has called, and was refused because its version is too old. */
+void disp_refuse(struct disp *d, const char *node, int64_t now_ns);
 /* The node leaves the swarm: it is DOWN at once. */
 void disp_leave(struct disp *d, const char *node, int64_t now_ns);
 void disp_beat(struct disp *d, const char *node, int64_t now_ns);

@@ -6,11 +6,25 @@
 
 #include "base/core/mem.h"
 
+/* Whatever the heartbeat period, a refused node may wait for seconds between its calls. */
+constexpr int64_t REFUSAL_COUNTS_MIN_NS = 10 * NS_PER_SEC;
+
 void presence_heard(struct presence *p, int64_t now)
 {
 	if (p->connected)
 		*p = (struct presence){ .connected = true };
 	p->heard_at = now;
+}
+
+bool presence_refused(struct presence *p, const struct disp_config *c, int64_t now)
+{
+	bool news = !p->refused;
+	p->refused = true;
+	p->refused_until = now + MAX(c->down_ns, REFUSAL_COUNTS_MIN_NS);
+	p->closed = true;
+	if (p->heard_at != PRESENCE_NEVER)
+		p->stage = MAX(p->stage, PRESENCE_AWAY);
+	return news;
 }
 
 bool presence_missed(const struct presence *p, const struct disp_config *c, int64_t now)
@@ -107,14 +121,23 @@ static void reach(struct presence *p, enum presence_stage stage)
 	p->stage = stage > p->stage ? stage : p->stage;
 }
 
+/* Versions before 0.4.0 do not get through the handshake, so only probes show that such a node runs. */
+static bool awaits_upgrade(const struct presence *p, const struct presence_now *in)
+{
+	if (in->drains)
+		return false;
+	return p->refused || (in->too_old && p->reached);
+}
+
 int64_t presence_step(struct presence *p, const struct disp_config *c, const struct presence_now *in)
 {
+	p->refused = in->now < p->refused_until;
 	if (p->heard_at == PRESENCE_NEVER)
 		return PRESENCE_NEVER;
 	if (!p->left && !presence_missed(p, c, in->now))
 		return p->heard_at + c->suspect_ns;
 	weigh_probes(p, c, in);
-	p->excused = !p->left && (in->doubts || in->now < p->excused_until);
+	p->excused = !p->left && (in->doubts || in->now < p->excused_until || awaits_upgrade(p, in));
 	int64_t away_at = p->heard_at + away_after(p, c, in->patience), down_at = p->heard_at + c->down_ns;
 	reach(p, in->now >= away_at ? PRESENCE_AWAY : PRESENCE_MISSED);
 	/* By default that is 7 s: a loss of 5 s, the gap before it, and the time for a word of the node's return. */
@@ -124,7 +147,8 @@ int64_t presence_step(struct presence *p, const struct disp_config *c, const str
 	if (p->left || (in->now >= down_at && !p->excused))
 		reach(p, PRESENCE_DOWN);
 	const int64_t times[] = {
-		away_at, lasts_at, down_at, p->excused_until, p->reached_until, p->missed_until, p->seconded_until,
+		away_at,          lasts_at,        down_at,           p->excused_until,
+		p->reached_until, p->missed_until, p->seconded_until, p->refused_until,
 	};
 	int64_t next = PRESENCE_NEVER;
 	for (size_t i = 0; i < ARRAY_SIZE(times); i++)

@@ -41,7 +41,9 @@ struct presence {
 	bool was_unreached, came_back;
 	int64_t excused_until;
 	bool excused;
-	uint64_t fence; /* the generation whose witnesses these are */
+	int64_t refused_until; /* Its last call, which was refused for its version, counts until then. */
+	bool refused;          /* Such a call counted at the last step. */
+	uint64_t fence;        /* the generation whose witnesses these are */
 	struct testimony testimonies[MD_WITNESSES_MAX];
 	int64_t gone_ns; /* as in struct md_absence */
 };
@@ -53,12 +55,16 @@ struct doubt {
 
 struct presence_now {
 	int64_t now;
-	size_t heard;     /* number of nodes that are not missed */
-	bool doubts;      /* the leader suspects itself */
+	size_t heard; /* number of nodes that are not missed */
+	bool doubts;  /* the leader suspects itself */
+	bool too_old; /* The version that the store has for the node would be refused. */
+	bool drains;
 	int64_t patience; /* the shortest mesh.replace.after of the node's tasks; PRESENCE_NEVER: none has one */
 };
 
 void presence_heard(struct presence *p, int64_t now);
+/* The node was refused for its version. True: presence_step has news. */
+bool presence_refused(struct presence *p, const struct disp_config *c, int64_t now);
 /* Does the leader miss its heartbeats? */
 bool presence_missed(const struct presence *p, const struct disp_config *c, int64_t now);
 /* Another node says whether this one answers its probes. True: presence_step may have news. */

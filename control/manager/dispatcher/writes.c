@@ -6,6 +6,7 @@
 #include "control/manager/dispatcher/readiness.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/objects/service.h"
+#include "control/model/wire/too_old.h"
 
 /* Counts the nodes that the leader misses, and decides whether it suspects itself. */
 static struct presence_now survey(struct disp *d, int64_t now)
@@ -13,7 +14,7 @@ static struct presence_now survey(struct disp *d, int64_t now)
 	size_t nodes = 0, missed = 0, late = 0;
 	MAP_FOREACH(&d->sessions, e) {
 		const struct presence *p = &((const struct session *)e->value)->is;
-		if (p->heard_at == PRESENCE_NEVER || p->stage == PRESENCE_DOWN || p->left)
+		if (p->heard_at == PRESENCE_NEVER || p->stage == PRESENCE_DOWN || p->left || p->refused)
 			continue;
 		nodes++;
 		missed += presence_missed(p, &d->config, now);
@@ -49,6 +50,12 @@ static bool has_tasks(const struct disp *d, const struct session *s, int64_t *pa
 	return any;
 }
 
+/* A node that has never described itself has no level. */
+static bool was_too_old(const struct md_node *n)
+{
+	return n->description.level && store_level_too_old(n->description.level);
+}
+
 /* Derives a node's state from its silence. Returns when to check again. */
 static int64_t liveness(struct disp *d, struct session *s, struct presence_now in)
 {
@@ -60,6 +67,8 @@ static int64_t liveness(struct disp *d, struct session *s, struct presence_now i
 	if (probed != s->probed)
 		disp_mark(d, 'N', s->node.s, NULL);
 	s->probed = probed;
+	in.too_old = was_too_old(n);
+	in.drains = n->spec.availability == MD_AVAIL_DRAIN;
 	int64_t next = presence_step(&s->is, &d->config, &in);
 	int64_t judged_at = probed ? presence_judge(&s->is, &d->config, &n->fence, in.now) : PRESENCE_NEVER;
 	disp_set_state(d, s, presence_traffic(&s->is));
@@ -68,9 +77,14 @@ static int64_t liveness(struct disp *d, struct session *s, struct presence_now i
 }
 
 /* The message of a node's status, for a state. Caller frees. */
-static char *message_of(const struct disp *d, int state)
+static char *message_of(const struct disp *d, const struct session *s, const struct md_node *n, int state)
 {
 	char time[CLOCK_TEXT_MAX];
+	if (s->is.refused || (state == MD_NODE_DISCONNECTED && was_too_old(n) && s->is.reached)) {
+		struct mesh_err why = { 0 };
+		(void)too_old_fail(&why, "refused: this node", NULL);
+		return xstrdup(why.msg);
+	}
 	if (state == MD_NODE_DISCONNECTED && d->doubts)
 		return xasprintf(
 			"no heartbeat from most nodes; the leader suspects its own network, and waits up to %s",
@@ -106,7 +120,7 @@ static void write_node(const struct disp *d, struct session *s, struct store_tx 
 	/* A message of others, such as why the node was demoted, stays while its state does. */
 	enum cause cause = n->status.cause ?: legacy_node_cause(n->status.message);
 	bool ours = cause == CAUSE_NO_HEARTBEAT;
-	CLEAN_FREE char *message = want != n->status.state || ours ? message_of(d, want) : NULL;
+	CLEAN_FREE char *message = want != n->status.state || ours || s->is.refused ? message_of(d, s, n, want) : NULL;
 	/* Fields that managers decide stay; the node's address, state and description are replaced. */
 	bool news = want != n->status.state || (message && !streq(message, n->status.message)) ||
 	            (s->addr && !streq(s->addr, n->status.addr)) ||

@@ -42,6 +42,12 @@
 
 const unsigned store_level_known = STORE_LEVEL;
 
+bool store_level_too_old(unsigned level)
+{
+	/* The program that tests build with an earlier level accepts its own. */
+	return level < STORE_LEVEL_OLDEST && level < store_level_known;
+}
+
 unsigned store_level(const struct store *s)
 {
 	const struct md_cluster *c = store_cluster(s);

@@ -42,12 +42,16 @@ static void end_all(struct probe *p)
 			net_close(p->v[i].conn, NULL);
 }
 
-static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
+static void note_found(struct probed *one)
 {
-	struct probed *one = arg;
-	(void)c, (void)peer;
 	snprintf(one->all->found, sizeof(one->all->found), "%s", one->what);
 	(void)uv_timer_start(&one->all->timer, one->all->timer.timer_cb, 0, 0);
+}
+
+static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
+{
+	(void)c, (void)peer;
+	note_found(arg);
 }
 
 static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
@@ -58,7 +62,9 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 static void on_close(void *arg, struct net_conn *c, const struct mesh_err *err)
 {
 	struct probed *one = arg;
-	(void)c, (void)err;
+	(void)c;
+	if (err && err->code == MESH_E_VERSION) /* A manager that is too old still runs the swarm. */
+		note_found(one);
 	one->conn = NULL;
 	one->all->left--;
 	check_end(one->all);

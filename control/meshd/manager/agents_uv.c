@@ -20,6 +20,7 @@
 #include "control/meshd/manager/peers.h"
 #include "control/meshd/manager/run_requests.h"
 #include "control/meshd/manager/trust.h"
+#include "control/meshd/manager/versions.h"
 #include "control/model/wire/hello.h"
 #include "control/model/wire/tasks.h"
 
@@ -59,6 +60,7 @@ static void fill_welcome(struct manager *mgr, struct wire_welcome *w)
 	w->heartbeat_ns = disp_beat_ns(manager_heartbeat_ns(mgr));
 	w->data_path_port = c ? c->data_path_port : MESH_VXLAN_PORT;
 	w->cert_life_ns = c ? c->spec.ca.node_cert_expiry : 0;
+	w->level = store_level_known;
 	w->finds = w->loads = w->volumes = w->confirms = true;
 	if (c) {
 		bytes_set(&w->roots, c->root_cert.p, c->root_cert.n);
@@ -96,13 +98,18 @@ void manager_welcome_all(struct manager *mgr)
 		send_welcome(e->value);
 }
 
-/* Names the leader, then closes the connection. */
-static void send_elsewhere(struct agent_session *s)
+static void name_leader(struct agent_session *s)
 {
 	struct wire_welcome w = { 0 };
 	fill_welcome(s->mgr, &w);
 	rpc_session_send(s->conn, WIRE_ELSEWHERE, &w);
 	sch_clear(&wire_welcome_schema, &w);
+}
+
+/* Names the leader, then closes the connection. */
+static void send_elsewhere(struct agent_session *s)
+{
+	name_leader(s);
 	/* The connection may take seconds to close. Its end must not count against the node's next session. */
 	if (s->hello) {
 		s->hello = false;
@@ -147,6 +154,8 @@ void agents_admit(struct agent_session *s, const struct wire_hello *h)
 		net_close(old->conn, &err);
 	}
 	s->hello = true;
+	if (h->description.level >= store_level(mgr->store)) /* Otherwise it is still refused as a manager. */
+		versions_accepted(mgr, s->node.s);
 	mgr->moves_changed = true;
 	char host[64];
 	agents_host(s, host);
@@ -158,6 +167,44 @@ void agents_admit(struct agent_session *s, const struct wire_hello *h)
 	log_info("node connected node=%s hostname=%s addr=%s version=%s", s->node.s,
 	         h->description.hostname ? h->description.hostname : "?", host,
 	         h->meshd_version ? h->meshd_version : "?");
+}
+
+/*
+ * A node logs each attempt whose reason differs from the last one, and would try all managers in turn. So it is sent back
+ * to this leader, which it calls at once. The delay slows that down, and is shorter than the node's patience.
+ */
+constexpr uint64_t REFUSAL_DELAY_MS = 1000;
+
+struct late_refusal {
+	struct rpc_request delay;
+	struct agent_session *s;
+	struct mesh_err why;
+};
+
+static void on_refusal_due(struct rpc_request *delay, const struct mesh_err *)
+{
+	const struct late_refusal *r = CONTAINER_OF(delay, struct late_refusal, delay);
+	name_leader(r->s);
+	net_close(r->s->conn, &r->why);
+}
+
+static void on_hello(struct agent_session *s, const struct wire_hello *h)
+{
+	static const struct rpc_request_ops ops = { on_refusal_due };
+	struct manager *mgr = s->mgr;
+	struct mesh_err why = { 0 };
+	if (s->refusal)
+		return;
+	if (!versions_check_node(h, s->node.s, &why)) {
+		clones_hello(s, h);
+		return;
+	}
+
+	versions_refused(mgr, s->node.s, net_peer_of(s->conn)->addr, &why);
+	disp_refuse(mgr->disp, s->node.s, turns_now());
+	s->refusal = XNEW(struct late_refusal);
+	*s->refusal = (struct late_refusal){ .s = s, .why = why };
+	rpc_request_start(&mgr->refusals, &s->refusal->delay, &ops, REFUSAL_DELAY_MS);
 }
 
 static int on_session_message(struct agent_session *s, const uint8_t *p, size_t n, struct mesh_err *err)
@@ -192,7 +239,7 @@ static int on_session_message(struct agent_session *s, const uint8_t *p, size_t 
 			disp_beat(mgr->disp, s->node.s, now);
 		switch ((enum wire_kind)p[0]) {
 		case WIRE_HELLO:
-			clones_hello(s, &msg.hello);
+			on_hello(s, &msg.hello);
 			break;
 		case WIRE_HEARTBEAT:
 			rpc_session_send(s->conn, WIRE_HEARTBEAT, NULL);
@@ -310,6 +357,9 @@ static void on_conn_closed(void *arg, struct net_conn *c, const struct mesh_err 
 	struct agent_session *s = arg;
 	struct manager *mgr = s->mgr;
 	clones_closed(s);
+	if (s->refusal)
+		rpc_request_stop(&s->refusal->delay);
+	free(s->refusal);
 	if (s->member)
 		relay_manager_gone(&mgr->relay, c);
 	if (s->hello) {

@@ -9,6 +9,7 @@
 #include "control/meshd/manager/lost_log.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/peers.h"
+#include "control/meshd/manager/versions.h"
 
 #define TICK_MS 20
 #define PATIENCE_MS 8000 /* until a request fails without a leader; an election takes less than a second */
@@ -78,6 +79,15 @@ static void conclude(struct pending *p, int code, const struct mesh_err *err)
 
 /* ---- no leader ---- */
 
+static const char *why_missing(const struct forward *f, const struct md_node *n)
+{
+	if (versions_is_refused(f->mgr, n->meta.id))
+		return ", whose version does not work with this one: see the log";
+	if (peers_log_lost(manager_peers(f->mgr), n->manager->raft_id))
+		return ", which has lost its log and cannot vote";
+	return "";
+}
+
 /* Names the managers that do not answer, or this manager's disk when that is the reason. */
 static int no_leader(const struct forward *f, struct mesh_err *err)
 {
@@ -107,10 +117,7 @@ static int no_leader(const struct forward *f, struct mesh_err *err)
 		}
 		size_t used = strlen(missing);
 		snprintf(missing + used, sizeof(missing) - used, "%s%s (%s%s)", used ? ", " : "", md_node_name(n),
-		         n->manager->addr ? n->manager->addr : "?",
-		         peers_log_lost(manager_peers(f->mgr), n->manager->raft_id)
-		                 ? ", which has lost its log and cannot vote"
-		                 : "");
+		         n->manager->addr ? n->manager->addr : "?", why_missing(f, n));
 	}
 	return mesh_fail(
 		err, MESH_E_NO_LEADER,

@@ -12,10 +12,11 @@ struct agent_session {
 	struct net_conn *conn;
 	node_id node;
 	bool hello;
-	bool removed;        /* the node is not in the store; only a PEER_HELLO is read from it */
-	uint64_t member;     /* Raft id when the other end is a manager that said hello, else 0 */
-	bool log_lost;       /* so its hello said */
-	uint64_t moves_told; /* hash of its last list of moves; 0: none was sent */
+	bool removed;                 /* the node is not in the store; only a PEER_HELLO is read from it */
+	uint64_t member;              /* Raft id when the other end is a manager that said hello, else 0 */
+	bool log_lost;                /* so its hello said */
+	uint64_t moves_told;          /* hash of its last list of moves; 0: none was sent */
+	struct late_refusal *refusal; /* It waits for its refusal; may be NULL. */
 };
 
 struct silent_member {
@@ -40,6 +41,7 @@ struct manager {
 	struct rpc_pending forwards; /* forward_uv.c */
 	struct rpc_pending tours;    /* hand_over_uv.c */
 	struct rpc_pending claims;   /* clones_uv.c */
+	struct rpc_pending refusals; /* agents_uv.c */
 	uint64_t member, relayed_by; /* Raft ids: of this manager; of the leader that relays our streams to nodes */
 	struct map sessions;         /* node id -> struct agent_session, after its hello */
 	struct VEC(struct agent_session *) open; /* all accepted connections except anonymous ones */
@@ -48,6 +50,7 @@ struct manager {
 	struct map questions;                    /* busy_uv.c: service id -> struct question */
 	struct VEC(struct api_backup *) backups; /* backup_uv.c */
 	struct map rate_limits;                  /* trust.c: node id -> struct rate_limit */
+	struct map refused;                      /* versions.c: the ids of nodes */
 	uv_timer_t timer;
 	bool in_flight, closing;
 	bool migrated;                           /* this leader has converted what earlier versions stored */
@@ -111,8 +114,8 @@ void members_left(struct manager *mgr, const char *node);
 void members_pass(struct manager *mgr, struct store_tx *tx);
 /* MESH_E_VERSION: tx has something that a manager does not understand yet, and err names it. */
 int members_all_know(const struct manager *mgr, struct store_tx *tx, struct mesh_err *err) MESH_MUST_CHECK;
-/* A manager below the cluster's level would lose some of the state, so it must not become a member. err says so. */
-bool members_too_old(const struct manager *mgr, const struct net_peer *peer, const struct peer_hello *h,
+/* Is the other manager refused for its version? err says so, and the log does once. */
+bool members_too_old(struct manager *mgr, const struct net_peer *peer, const struct peer_hello *h,
                      struct mesh_err *err);
 /* Handles a frame of another manager. Nonzero: close the connection. */
 int members_frame(struct agent_session *s, uint16_t type, const uint8_t *p, size_t n);

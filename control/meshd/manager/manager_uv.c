@@ -282,7 +282,7 @@ int manager_open(struct meshd *m, bool bootstrap, struct manager **out, struct m
 	store_watch(mgr->store, on_store, mgr);
 	uv_timer_init(m->loop, &mgr->timer);
 	mgr->mux = mgr->relay.mux = mux_new(m->loop, agents_send, mgr);
-	mgr->forwards.loop = mgr->tours.loop = mgr->claims.loop = m->loop;
+	mgr->forwards.loop = mgr->tours.loop = mgr->claims.loop = mgr->refusals.loop = m->loop;
 	mgr->forward = forward_new(mgr, &mgr->forwards);
 	mgr->peers = peers_new(mgr);
 	struct raft_node_config c = {
@@ -364,6 +364,7 @@ static void on_timer_closed(uv_handle_t *h)
 	vec_fini(&mgr->open);
 	vec_fini(&mgr->silent);
 	map_fini(&mgr->sessions);
+	map_fini(&mgr->refused);
 	runs_node_gone(mgr, NULL);
 	map_fini(&mgr->runs);
 	trust_fini(mgr);

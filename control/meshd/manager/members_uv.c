@@ -13,6 +13,7 @@
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/peers.h"
 #include "control/meshd/manager/replaced.h"
+#include "control/meshd/manager/versions.h"
 
 #define RETRY_NS NS_PER_SEC
 #define SILENT_MS 2000 /* a member silent for longer counts as unreachable */
@@ -317,19 +318,13 @@ static void refuse_other_epoch(struct agent_session *s)
 	net_close(s->conn, &err);
 }
 
-bool members_too_old(const struct manager *mgr, const struct net_peer *peer, const struct peer_hello *h,
-                     struct mesh_err *err)
+bool members_too_old(struct manager *mgr, const struct net_peer *peer, const struct peer_hello *h, struct mesh_err *err)
 {
-	static node_id logged; /* it tries again every second */
-	if (h->level >= store_level(mgr->store))
+	if (!versions_check_manager(mgr->store, h, peer->node.s, err)) {
+		versions_accepted(mgr, peer->node.s);
 		return false;
-	(void)mesh_fail(err, MESH_E_VERSION,
-	                "this node runs meshd %s, which is older than the swarm's managers: upgrade it",
-	                h->meshd_version ? h->meshd_version : "?");
-	if (!ID_EQ(logged, peer->node))
-		log_warn("a node cannot be a manager node=%s addr=%s reason=\"%s\"", peer->node.s, peer->addr,
-		         err->msg);
-	logged = peer->node;
+	}
+	versions_refused(mgr, peer->node.s, peer->addr, err);
 	return true;
 }
 

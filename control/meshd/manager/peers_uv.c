@@ -6,6 +6,7 @@
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/peers.h"
 #include "control/meshd/manager/replaced.h"
+#include "control/meshd/manager/versions.h"
 #include "control/meshd/node/address.h"
 
 #define TICK_MS 100
@@ -140,6 +141,8 @@ static void on_close(void *arg, struct net_conn *c, const struct mesh_err *err)
 	if (p->answers && !ps->closing && !p->unwanted)
 		log_warn("lost another manager node=%s addr=%s reason=\"%s\"", p->node.s, p->addr,
 		         mesh_err_text(err, MESH_E_CLOSED));
+	if (err && err->code == MESH_E_VERSION && !ps->closing)
+		versions_refused(ps->mgr, p->node.s, p->addr, err);
 	p->conn = NULL;
 	p->full = false;
 	if (p->answers || p->calls || !p->began) /* !began: it was silent long enough */

@@ -14,12 +14,14 @@
 #include "control/meshd/node/address.h"
 #include "control/meshd/worker/discover.h"
 #include "control/meshd/worker/disk.h"
+#include "control/meshd/worker/manager_version.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/own_verdicts.h"
 #include "control/meshd/worker/serve.h"
 #include "control/meshd/worker/session.h"
 #include "control/model/wire/hello.h"
 #include "control/model/wire/tasks.h"
+#include "control/model/wire/too_old.h"
 #include "control/rpc/mux.h"
 
 #define RETRY_MIN_MS 100
@@ -28,16 +30,19 @@
 #define DISCOVER_AFTER 6     /* attempts; then other nodes are asked who the managers are */
 #define OPEN_MS 1500         /* with several managers: time for each answer of one, before the next is tried */
 #define SILENT_BEATS 4
-#define SILENT_BEATS_ALONE 10 /* with one manager: a new connection is sooner than TCP's next retransmission */
-#define LEADERLESS_MS 5000    /* longer than an election, or a restart of the only manager's daemon */
-#define RETRY_CLONE_MS 2000   /* a clone goes on calling, so that each leader can name it */
+#define SILENT_BEATS_ALONE 10  /* with one manager: a new connection is sooner than TCP's next retransmission */
+#define LEADERLESS_MS 5000     /* longer than an election, or a restart of the only manager's daemon */
+#define RETRY_CLONE_MS 2000    /* a clone goes on calling, so that each leader can name it */
+#define VERSION_STAYS_MS 15000 /* a refusal for a version stays the reason while the other managers are tried */
 
 struct session {
 	struct meshd *m;
 	struct net_conn *conn;
 	struct mux *mux; /* the streams of conn, once it is open */
 	bool welcomed, ever_welcomed, closing;
-	bool by_clock; /* the last attempt has failed for the clock */
+	bool by_clock;             /* the last attempt has failed for the clock */
+	uint64_t by_version_until; /* uv_now */
+	struct manager_version manager_version;
 	unsigned attempt;
 	node_id leader;             /* named by a manager that does not lead */
 	cluster_id epoch;           /* of the last welcome */
@@ -123,9 +128,21 @@ static void be_clone(struct meshd *m)
 	manager_close(TAKE(m->manager), on_clone_manager_closed, m);
 }
 
+static void refuse_leader(struct session *s)
+{
+	struct mesh_err why = { 0 };
+	CLEAN_FREE char *who = xasprintf("manager %s", net_peer_of(s->conn)->node.s);
+	(void)too_old_fail(&why, who, NULL);
+	net_give_up(s->conn, &why);
+}
+
 static void on_welcome(struct session *s, const struct wire_welcome *w)
 {
 	struct meshd *m = s->m;
+	if (w->level && store_level_too_old(w->level)) {
+		refuse_leader(s);
+		return;
+	}
 	if (w->clone) {
 		be_clone(m);
 		s->welcomed = true; /* for the empty assignment */
@@ -144,6 +161,7 @@ static void on_welcome(struct session *s, const struct wire_welcome *w)
 	rpc_leader_welcomed(&m->leader, s->conn);
 	m->error[0] = '\0'; /* why there was no session */
 	s->attempt = 0;
+	s->by_version_until = 0;
 	s->beat_ms = (uint64_t)(w->heartbeat_ns / NS_PER_MS);
 	uv_timer_start(&s->beat, on_timer, s->beat_ms, s->beat_ms);
 	network_start(m->network);
@@ -327,11 +345,8 @@ static struct md_node_description *describe(struct session *s)
 	return d;
 }
 
-static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
+static void say_hello(struct session *s)
 {
-	struct session *s = arg;
-	(void)peer;
-	s->mux = mux_new(s->m->loop, mux_send_conn, c);
 	sch_free(&md_node_description_schema, s->described);
 	s->described = describe(s);
 	struct wire_hello hello = { .description = *s->described,
@@ -340,6 +355,26 @@ static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
 		                    .echo = true,
 		                    .clone = s->m->clone };
 	send_message(s, WIRE_HELLO, &hello);
+}
+
+static void on_manager_version(void *arg, const struct mesh_err *why)
+{
+	struct session *s = arg;
+	if (why)
+		net_give_up(s->conn, why);
+	else
+		say_hello(s);
+}
+
+/* A manager that is too old gets no hello, after which it would give this node tasks. */
+static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
+{
+	struct session *s = arg;
+	s->mux = mux_new(s->m->loop, mux_send_conn, c);
+	if (peer->may_be_too_old)
+		manager_version_ask(&s->manager_version, s->m, peer, on_manager_version, s);
+	else
+		say_hello(s);
 }
 
 static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
@@ -387,6 +422,7 @@ static void on_conn_closed(void *arg, struct net_conn *c, const struct mesh_err 
 	if (s->mux)
 		mux_free(TAKE(s->mux), NULL);
 	s->conn = NULL;
+	manager_version_cancel(&s->manager_version);
 	uv_timer_stop(&s->beat);
 	sch_clear(&wire_assign_schema, &s->pending);
 	if (s->closing) {
@@ -403,6 +439,15 @@ static void on_conn_closed(void *arg, struct net_conn *c, const struct mesh_err 
 		if (s->welcomed || (err && err->code == MESH_E_CONFLICT))
 			snprintf(s->m->error, sizeof(s->m->error), "%s", why);
 		s->welcomed = false;
+		schedule_retry(s);
+		return;
+	}
+
+	uint64_t now = uv_now(s->m->loop);
+	bool version_is_said = now < s->by_version_until;
+	if (err && err->code == MESH_E_VERSION)
+		s->by_version_until = now + VERSION_STAYS_MS;
+	if (version_is_said && s->m->error[0]) {
 		schedule_retry(s);
 		return;
 	}
@@ -568,6 +613,7 @@ static void session_gone(struct session *s)
 		sch_free(&md_task_status_schema, e->value);
 	map_fini(&s->statuses);
 	own_verdicts_fini(&s->verdicts);
+	manager_version_fini(&s->manager_version);
 	map_fini(&s->probed);
 	sch_clear(&wire_assign_schema, &s->pending);
 	free(s->addr);

@@ -61,6 +61,7 @@ struct wire_welcome {
 	bool finds, loads, volumes, confirms;
 	int64_t cert_life_ns; /* of new certificates; 0: not said */
 	cluster_id epoch;     /* epoch_name(); empty: not said */
+	uint32_t level;       /* the manager's store_level_known; 0.5.0 does not say it */
 	bool clone; /* another machine is this node: an empty assignment follows, then the end of the connection */
 };
 

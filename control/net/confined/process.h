@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: mesh-tls, the confined process that has the TLS of one connection: of a user, of a node that joins, or with a
- *       node of 0.2.0. It is a copy of mesh-tls-fork, which is the daemon's program under another name (fork_server.h).
+ * Role: mesh-tls, the confined process that has the TLS of one connection: of a user, of a node that joins, or of a
+ *       second call. It is a copy of mesh-tls-fork, which is the daemon's program under another name (fork_server.h).
  */
 #pragma once
 

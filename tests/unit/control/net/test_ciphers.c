@@ -10,7 +10,7 @@
 #define CHACHA "TLS13-CHACHA20-POLY1305-SHA256"
 #define LARGE_BYTES 40001
 
-/* A plain end is a node of 0.4.0, or one whose processor lacks the instructions. */
+/* A plain end is a node whose processor lacks the instructions. */
 enum kind { FAST, PLAIN, PLAIN_WITH_ONLY_AES };
 
 static struct cluster blue;

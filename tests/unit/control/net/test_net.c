@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 
 #include "control/net/frame.h"
+#include "control/net/preface.h"
 #include "control/net/tls.h"
 
 struct end {
@@ -494,6 +495,8 @@ static void test_anonymous_cannot_listen(void **state)
 /* ---- a peer that does the TLS handshake itself ------------------------------------------------------ */
 
 struct raw {
+	struct net_identity *id;
+	struct preface preface;
 	int fd;
 	struct tls tls;
 	uv_poll_t poll; /* wakes the loop when data arrives */
@@ -528,8 +531,9 @@ static void raw_open(struct raw *r, struct net_identity *id)
 	uv_poll_init(&f.loop, &r->poll, r->fd);
 	r->poll.data = r;
 	uv_poll_start(&r->poll, UV_READABLE, on_raw_readable);
-	if (id) /* as a node of an earlier release */
-		assert_int_equal(tls_init_ctx(&r->tls, net_identity_ctx(id, false), NULL), 0);
+	r->id = id;
+	if (id)
+		assert_int_equal(tls_init(&r->tls, id, false, NULL), 0);
 }
 
 static void raw_flush(struct raw *r)
@@ -542,7 +546,11 @@ static void raw_flush(struct raw *r)
 static bool raw_up(void *arg)
 {
 	struct raw *r = arg;
+	if (r->preface.sent && preface_unwrap(&r->preface, r->id, &r->tls.in, NULL) != 1)
+		return false;
+
 	int rc = tls_handshake(&r->tls, NULL);
+	assert_int_equal(preface_wrap(&r->preface, r->id, &r->tls.out, NULL), 0);
 	raw_flush(r);
 	return rc == 1;
 }
@@ -563,6 +571,7 @@ static void on_raw_closed(uv_handle_t *h)
 
 static void raw_close(struct raw *r)
 {
+	preface_fini(&r->preface);
 	uv_close((uv_handle_t *)&r->poll, on_raw_closed);
 	wait_for(&r->poll_closed);
 	close(r->fd);
@@ -628,7 +637,7 @@ static void test_frame_before_hello(void **state)
 static void test_future_version(void **state)
 {
 	(void)state;
-	raw_first_frame(NET_HELLO, "\2\0\3\0", 4, "protocol versions 2 to 3, this node speaks 1 to 1");
+	raw_first_frame(NET_HELLO, "\3\0\4\0", 4, "protocol versions 3 to 4, this node speaks 1 to 2");
 }
 
 static void test_malformed_hello(void **state)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* How connections between nodes begin: who gets past a preface, with 0.3.0 at the other end, and through a proxy. */
+/* How connections between nodes begin: who gets past a preface, also through a proxy. */
 #include "tests/unit/control/net/two_ends.h"
 
 #include <errno.h>
@@ -38,7 +38,7 @@ static void wait_for_refusal(int fd)
 	run_until(&loop, is_set, &refused);
 }
 
-/* ---- an end as in 0.3.0, which signs only its first flight ---- */
+/* ---- the other end, played by the test ---- */
 
 struct raw {
 	int fd;
@@ -59,29 +59,36 @@ static void raw_first_flight(struct raw *r, const struct net_identity *signer)
 	raw_flush(r);
 }
 
+/* This is the hello of 0.4.0 and 0.5.0. */
 static void raw_hello(struct raw *r)
 {
 	CLEAN_BUF struct buf hello = { 0 };
 	frame_put(&hello, NET_HELLO, 0, "\1\0\1\0", 4);
 	assert_int_equal(tls_handshake(&r->tls, NULL), 1);
+	assert_int_equal(preface_wrap(&r->preface, worker, &r->tls.out, NULL), 0);
 	assert_int_equal(tls_write(&r->tls, hello.data, hello.len, NULL), 0);
 	raw_flush(r);
 }
 
-/* TLS has the worker's certificate. Returns what preface_unwrap says of the answer. */
-static int raw_call(struct raw *r, const struct net_listener *l, const struct net_identity *signer)
+/* TLS has the worker's certificate, and this server name. Returns what preface_unwrap says of the answer. */
+static int raw_call_as(struct raw *r, const struct net_listener *l, const struct net_identity *signer, const char *name,
+                       struct mesh_err *err)
 {
 	*r = (struct raw){ .fd = dial(net_listener_port(l)) };
 	assert_int_equal(tls_init_ctx(&r->tls, net_identity_ctx(worker, false), NULL), 0);
-	assert_int_equal(tls_offer(&r->tls, TLS_SIGNER_NAME, NULL), 0);
+	assert_int_equal(tls_offer(&r->tls, name, NULL), 0);
 	raw_first_flight(r, signer);
 	receive(r->fd, &r->tls.in);
-	assert_in_range(r->tls.in.data[4], PREFACE_FLIGHT, PREFACE_REFUSAL); /* 0.3.0 knows no other kind */
-	return preface_unwrap(&r->preface, worker, &r->tls.in, NULL);
+	return preface_unwrap(&r->preface, worker, &r->tls.in, err);
 }
 
-/* The worker calls, and TLS answers with the manager's certificate. */
-static void raw_serve(struct raw *r, const struct net_identity *signer)
+static int raw_call(struct raw *r, const struct net_listener *l, const struct net_identity *signer)
+{
+	return raw_call_as(r, l, signer, TLS_RESPONDER_NAME, NULL);
+}
+
+/* The worker calls, and its first flight is taken. */
+static void raw_accept(struct raw *r)
 {
 	uint16_t port;
 	CLEAN_CLOSE int listening = listen_plainly(&port);
@@ -90,12 +97,17 @@ static void raw_serve(struct raw *r, const struct net_identity *signer)
 	assert_int_equal(tls_init(&r->tls, manager, true, NULL), 0);
 
 	receive(r->fd, &r->tls.in);
-	assert_int_equal(r->tls.in.data[4], PREFACE_FLIGHT);
 	assert_int_equal(preface_unwrap(&r->preface, manager, &r->tls.in, NULL), 1);
-	r->preface.response = false;
+}
+
+/* TLS answers with the manager's certificate. */
+static void raw_serve(struct raw *r, const struct net_identity *signer)
+{
+	raw_accept(r);
 	raw_first_flight(r, signer);
 
 	receive(r->fd, &r->tls.in);
+	assert_int_equal(preface_unwrap(&r->preface, manager, &r->tls.in, NULL), 1);
 	raw_hello(r);
 }
 
@@ -106,29 +118,63 @@ static void raw_close(struct raw *r)
 	preface_fini(&r->preface);
 }
 
-static void a_node_that_signs_once_calls(void **state)
+/* ---- earlier versions ---- */
+
+static void the_hello_tells_whether_a_node_may_be_too_old(void **)
 {
 	struct net_listener *l = listener();
 	struct raw r;
-	(void)state;
 	assert_int_equal(raw_call(&r, l, worker), 1);
 	raw_hello(&r);
 	run_until(&loop, is_set, &server.open);
-
+	assert_true(server.peer.may_be_too_old);
 	raw_close(&r);
 	run_until(&loop, is_set, &server.closed);
+
+	connect_as(worker, net_listener_port(l));
+	assert_false(server.peer.may_be_too_old || client.peer.may_be_too_old);
+	close_both_ends();
 	net_listener_close(l, NULL, NULL);
 }
 
-static void a_node_that_signs_once_is_called(void **state)
+static void a_caller_that_knows_no_challenge_is_told_the_way(void **)
 {
+	struct net_listener *l = listener();
+	struct mesh_err told = { 0 };
 	struct raw r;
-	(void)state;
-	raw_serve(&r, manager);
-	run_until(&loop, is_set, &client.open);
+	assert_int_equal(raw_call_as(&r, l, worker, TLS_SIGNER_NAME, &told), MESH_E_TLS);
+	assert_says(&told, "upgrade that node to 0.5.0 first");
+	wait_for_refusal(r.fd);
+	assert_int_equal(refusal.code, MESH_E_VERSION);
 
 	raw_close(&r);
+	net_listener_close(l, NULL, NULL);
+}
+
+/* Version 0.3.0 signs its answer as a server does, but as a plain flight. */
+static void a_server_that_sends_no_challenge_is_refused(void **)
+{
+	CLEAN_BUF struct buf text = { 0 };
+	CLEAN_BUF struct buf rest = { 0 };
+	uint8_t signature[ECDSA_BYTES];
+	struct raw r;
+	raw_accept(&r);
+	buf_puts(&text, "meshd, server preface");
+	buf_put(&text, r.preface.last_signature, ECDSA_BYTES);
+	buf_put_u8(&text, PREFACE_FLIGHT);
+	assert_int_equal(ecdsa_sign_bytes(net_identity_key(manager), text.data, text.len, signature, NULL), 0);
+	proof_put(&rest, net_identity_cert(manager), signature);
+
+	buf_puts(&r.tls.out, "mesh");
+	buf_put_u8(&r.tls.out, PREFACE_FLIGHT);
+	buf_put_u16(&r.tls.out, (uint16_t)rest.len);
+	buf_put(&r.tls.out, rest.data, rest.len);
+	raw_flush(&r);
+	shutdown(r.fd, SHUT_WR);
 	run_until(&loop, is_set, &client.closed);
+	assert_int_equal(client.err.code, MESH_E_VERSION);
+	assert_says(&client.err, "0.5.0");
+	raw_close(&r);
 }
 
 /* ---- who gets past a preface ---- */
@@ -395,7 +441,7 @@ static void close_next(int listening, const struct linger *how)
 	assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_LINGER, how, sizeof(*how)), 0);
 }
 
-static void a_closed_connection_is_no_older_node(void **state)
+static void a_second_call_gets_through_a_proxy(void **state)
 {
 	struct net_listener *l = listener();
 	uint16_t port;
@@ -436,8 +482,9 @@ static void two_closed_connections_name_a_proxy(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_node_that_signs_once_calls),
-		cmocka_unit_test(a_node_that_signs_once_is_called),
+		cmocka_unit_test(the_hello_tells_whether_a_node_may_be_too_old),
+		cmocka_unit_test(a_caller_that_knows_no_challenge_is_told_the_way),
+		cmocka_unit_test(a_server_that_sends_no_challenge_is_refused),
 		cmocka_unit_test(only_a_node_s_certificate_is_a_proof),
 		cmocka_unit_test(a_client_has_one_key),
 		cmocka_unit_test(a_server_has_one_key),
@@ -446,7 +493,7 @@ int main(void)
 		cmocka_unit_test(a_slow_handshake_outlasts_a_crowd_and_a_renewal),
 		cmocka_unit_test(a_slow_handshake_outlasts_a_recording_and_a_crowd),
 		cmocka_unit_test(a_recording_that_came_first_is_not_spared),
-		cmocka_unit_test(a_closed_connection_is_no_older_node),
+		cmocka_unit_test(a_second_call_gets_through_a_proxy),
 		cmocka_unit_test(two_closed_connections_name_a_proxy),
 	};
 	ends_init();

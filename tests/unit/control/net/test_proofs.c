@@ -46,10 +46,12 @@ static void a_proof_gives_the_certificate_back(void **state)
 
 /* ---- prefaces ---- */
 
+#define FLIGHT "a flight to " TLS_RESPONDER_NAME
+
 static struct buf wrapped(struct preface *p, const struct net_identity *id)
 {
 	struct buf b = { 0 };
-	buf_puts(&b, "flight");
+	buf_puts(&b, FLIGHT);
 	assert_int_equal(preface_wrap(p, id, &b, &err), 0);
 	bytes_set(&p->key, NULL, 0); /* no response follows */
 	return b;
@@ -61,7 +63,7 @@ static int unwrap_copy(struct preface p, const struct net_identity *id, const st
 	buf_put(&copy, b->data, n);
 	int rc = preface_unwrap(&p, id, &copy, &err);
 	if (rc > 0)
-		assert_string_equal(buf_str(&copy), "flight");
+		assert_string_equal(buf_str(&copy), FLIGHT);
 	return rc;
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Connections that have a confined process: with nodes of an earlier release, and with crowds of strangers. */
+/* Connections that have a confined process: with nodes that are refused, and with crowds of strangers. */
 #include "tests/unit/control/net/two_ends.h"
 
 #include <fcntl.h>
@@ -11,8 +11,6 @@
 #include "control/net/pace.h"
 #include "control/net/tls.h"
 #include "control/net/tls_process.h"
-
-#define BULK_BYTES (3u << 20)
 
 static char lost[32]; /* the name of the last lost process */
 
@@ -49,7 +47,7 @@ static void wait_for_processes(unsigned n)
 	run_until(&loop, has_processes, &n);
 }
 
-/* ---- a node of an earlier release: plain TLS on a thread, a hello, BULK_BYTES in frames, and the end ---- */
+/* ---- a node of 0.2.0: plain TLS on a thread ---- */
 
 struct older {
 	pthread_t thread;
@@ -57,26 +55,22 @@ struct older {
 	bool server, retries, done;
 	struct net_identity *id;
 	unsigned refused;
+	char heard[1024]; /* the first frame */
 };
 
 static bool speak(struct older *o, int fd)
 {
-	static const uint8_t part[BULK_BYTES / 64];
-	CLEAN_BUF struct buf b = { 0 };
-	uint8_t hello[FRAME_HEADER_BYTES + 4];
+	uint8_t rest[256];
 	WOLFSSL *ssl = wolfSSL_new(net_identity_ctx(o->id, o->server));
 	wolfSSL_set_fd(ssl, fd);
 	if (o->retries)
 		wolfSSL_NoKeyShares(ssl); /* the server has to ask for one */
 	bool up = wolfSSL_negotiate(ssl) == WOLFSSL_SUCCESS;
-	frame_put(&b, NET_HELLO, 0, "\1\0\1\0", 4);
-	for (int i = 0; i < 64; i++)
-		frame_put(&b, NET_DATA, 1, part, sizeof(part));
-	if (up && wolfSSL_read(ssl, hello, sizeof(hello)) > 0 && wolfSSL_write(ssl, b.data, (int)b.len) > 0)
-		(void)wolfSSL_shutdown(ssl);
+	if (up)
+		(void)wolfSSL_read(ssl, o->heard, sizeof(o->heard)); /* The test looks at what has come. */
 	wolfSSL_free(ssl);
 	shutdown(fd, SHUT_WR);
-	while (read(fd, hello, sizeof(hello)) > 0)
+	while (read(fd, rest, sizeof(rest)) > 0)
 		;
 	close(fd);
 	return up;
@@ -92,40 +86,36 @@ static void *run_older(void *arg)
 	return NULL;
 }
 
-/* The receiver gets all bytes before the end. */
-static void hear_all(struct older *o, struct end *e)
+static void assert_is_told_the_way(struct older *o, bool *ended)
 {
+	static const char way[] = "upgrade that node to 0.5.0 first";
 	assert_int_equal(pthread_create(&o->thread, NULL, run_older, o), 0);
-	run_until(&loop, is_set, &e->open);
-	run_until(&loop, is_set, &e->closed);
+	run_until(&loop, is_set, ended);
 	run_until(&loop, is_set, &o->done);
 	pthread_join(o->thread, NULL);
-	assert_string_equal(e->peer.node.s, net_identity_self(o->id)->node.s);
-	assert_int_equal(e->got, BULK_BYTES);
-	assert_int_equal(e->err.code, MESH_E_CLOSED);
+	assert_false(client.open || server.open);
+	assert_non_null(memmem(o->heard, sizeof(o->heard), way, strlen(way)));
 }
 
-static void an_older_node_calls(void **state)
+static void a_caller_without_a_preface_is_refused(void **)
 {
-	struct net_listener *l = listener();
-	(void)state;
 	for (int retries = 0; retries < 2; retries++) {
+		struct net_listener *l = listener();
 		struct older o = { .fd = dial(net_listener_port(l)), .id = worker, .retries = retries };
-		server = (struct end){ 0 };
-		hear_all(&o, &server);
+		assert_is_told_the_way(&o, &refused);
+		assert_int_equal(refusal.code, MESH_E_VERSION);
+		net_listener_close(l, NULL, NULL);
 	}
-	net_listener_close(l, NULL, NULL);
 }
 
-static void an_older_node_is_called(void **state)
+static void a_server_without_a_preface_is_refused(void **)
 {
 	uint16_t port;
 	CLEAN_CLOSE int fd = listen_plainly(&port);
 	struct older o = { .fd = fd, .server = true, .id = manager };
-	(void)state;
 	call(worker, port);
-	hear_all(&o, &client);
-	assert_int_equal(o.refused, 1);
+	assert_is_told_the_way(&o, &client.closed);
+	assert_int_equal(client.err.code, MESH_E_VERSION);
 }
 
 /* ---- strangers ---- */
@@ -316,8 +306,8 @@ static void a_burst_leaves_the_loop_its_turns(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(an_older_node_calls),
-		cmocka_unit_test(an_older_node_is_called),
+		cmocka_unit_test(a_caller_without_a_preface_is_refused),
+		cmocka_unit_test(a_server_without_a_preface_is_refused),
 		cmocka_unit_test(nodes_need_no_process),
 		cmocka_unit_test(a_crowd_keeps_nobody_out),
 		cmocka_unit_test(clients_beyond_the_limit_wait),

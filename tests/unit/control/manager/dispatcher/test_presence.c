@@ -732,11 +732,97 @@ static void the_message_of_a_silent_node_follows_the_doubt(void **state)
 	assert_string_equal(status(c, 3)->message, "no heartbeat");
 }
 
+/* ---- nodes that are too old ---- */
+
+static void be_refused(struct cluster *c, int k, int seconds)
+{
+	for (int i = 0; i < seconds; i++) {
+		disp_refuse(c->d, c->id[k].s, leader_now(c));
+		run(c, SEC);
+	}
+}
+
+/* The task of web is on n1, which has no session with a new leader. */
+static struct cluster *without_session(unsigned stored_level)
+{
+	struct cluster *c = cluster(3);
+	start(c, "web", 1, publish);
+	WORLD_EDIT(&c->w, STORE_NODE, c->id[1].s, struct md_node, n, n->description.level = stored_level);
+	c->link[1] = NO_LEADER;
+	lead(c);
+	return c;
+}
+
+static void assert_awaits_upgrade(const struct cluster *c)
+{
+	assert_int_equal(status(c, 1)->state, MD_NODE_DISCONNECTED);
+	assert_non_null(strstr(status(c, 1)->message, "upgrade that node to 0.5.0 first"));
+	assert_int_equal(tasks(c, "web"), 1);
+	assert_int_equal(c->traffic[1], DP_SERVING);
+}
+
+static void a_refused_node_keeps_its_tasks_until_it_is_upgraded(void **)
+{
+	struct cluster *c = without_session(store_level_known);
+	be_refused(c, 1, 1);
+	assert_awaits_upgrade(c);
+	be_refused(c, 1, 120);
+	assert_awaits_upgrade(c);
+
+	connect_node(c, 1);
+	run(c, SEC);
+	assert_int_equal(status(c, 1)->state, MD_NODE_READY);
+	assert_string_equal(status(c, 1)->message ?: "", "");
+	assert_int_equal(tasks(c, "web"), 1);
+}
+
+static void a_refused_node_is_lost_when_its_calls_end(void **)
+{
+	struct cluster *c = without_session(STORE_LEVEL_OLDEST - 1);
+	be_refused(c, 1, 30);
+	c->link[1] = CUT;
+	run(c, 20 * SEC);
+	assert_int_equal(status(c, 1)->state, MD_NODE_DOWN);
+	assert_int_equal(tasks(c, "web"), 2);
+}
+
+static void a_refused_node_can_be_drained(void **)
+{
+	struct cluster *c = without_session(STORE_LEVEL_OLDEST - 1);
+	be_refused(c, 1, 30);
+	set_available(c, 1, MD_AVAIL_DRAIN);
+	be_refused(c, 1, 2);
+	assert_int_equal(status(c, 1)->state, MD_NODE_DOWN);
+	assert_int_equal(tasks(c, "web"), 2);
+}
+
+static void an_old_node_without_a_handshake_keeps_its_tasks_while_it_answers_probes(void **)
+{
+	struct cluster *c = without_session(STORE_LEVEL_OLDEST - 1);
+	run(c, 120 * SEC);
+	assert_awaits_upgrade(c);
+}
+
+static void refused_nodes_raise_no_doubt(void **)
+{
+	struct cluster *c = cluster(3);
+	c->link[1] = c->link[2] = NO_LEADER;
+	lead(c);
+	disp_refuse(c->d, c->id[2].s, leader_now(c));
+	be_refused(c, 1, 5);
+	assert_false(disp_doubts(c->d));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 #define T(f) cmocka_unit_test_teardown(f, teardown)
 		T(tasks_are_replaced_after_three_periods),
+		T(a_refused_node_keeps_its_tasks_until_it_is_upgraded),
+		T(a_refused_node_is_lost_when_its_calls_end),
+		T(a_refused_node_can_be_drained),
+		T(an_old_node_without_a_handshake_keeps_its_tasks_while_it_answers_probes),
+		T(refused_nodes_raise_no_doubt),
 		T(the_message_of_a_silent_node_follows_the_doubt),
 		T(replaced_tasks_get_replies_while_their_machine_answers),
 		T(a_node_that_returns_in_time_finds_nothing_changed),
