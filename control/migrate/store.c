@@ -17,3 +17,22 @@ bool migrate_store(struct store_tx *tx)
 	}
 	return false;
 }
+
+int migrate_loaded_store(struct store *s, uint64_t *index, int64_t now_ns, struct mesh_err *err)
+{
+	for (;;) {
+		struct store_tx *tx = store_tx_new(s, now_ns);
+		struct buf cmd = { 0 };
+		bool has_work = migrate_store(tx);
+		if (has_work)
+			store_tx_encode(tx, &cmd);
+		store_tx_free(tx);
+		if (!has_work)
+			return 0;
+
+		int rc = store_apply(s, ++*index, cmd.data, cmd.len, err);
+		buf_fini_secret(&cmd);
+		if (rc)
+			return mesh_wrap(err, rc, "cannot convert what an earlier version has stored");
+	}
+}

@@ -520,6 +520,79 @@ static void test_nodes_are_behind_until_a_write_has_had_its_effect(void **state)
 	}
 }
 
+/* ---- the store of an earlier version ---- */
+
+static struct {
+	unsigned open, answered;
+} early_reads;
+
+static void on_early_read(void *arg, int code, const char *, const struct mesh_err *)
+{
+	const struct daemon *d = arg;
+	early_reads.open--;
+	if (code)
+		return;
+	early_reads.answered++;
+	CHECK(store_level(manager_store(d->m.manager)) >= STORE_LEVEL_OLDEST, "a read has seen the unconverted store");
+}
+
+/* Returns whether a manager is converting its store. */
+static bool read_everywhere(void)
+{
+	bool migrates = false;
+	for (int i = 0; i < n_machines; i++) {
+		struct daemon *d = machines[i].d;
+		if (!d || !d->m.manager)
+			continue;
+		struct manager *mgr = d->m.manager;
+		CHECK(!manager_leads(mgr) || store_level(manager_store(mgr)) >= STORE_LEVEL_OLDEST,
+		      "a leader decides on the unconverted store");
+		migrates |= manager_migrates(mgr);
+		sim.running = &d->p;
+		if (manager_leader(mgr))
+			early_reads.open += manager_sync(mgr, on_early_read, d);
+	}
+	sim.running = NULL;
+	return migrates;
+}
+
+/* A manager that is off keeps the leader from raising the level in the ordinary way. */
+static void test_a_new_leader_converts_the_store_first(void **)
+{
+	for (uint64_t seed = 2; seed <= 4; seed++) {
+		cluster_begin(seed);
+		settle(FORM_MAX);
+		struct machine *off = follower(leader());
+		machine_off(off, false);
+		run_until(sim.now + SEC);
+
+		struct machine *old = leader();
+		sim.running = &old->d->p;
+		struct store_tx *tx = store_tx_new(manager_store(old->d->m.manager), clock_wall_ns());
+		((struct md_cluster *)store_tx_edit(tx, STORE_CLUSTER, old->st.cluster.s))->level =
+			STORE_LEVEL_OLDEST - 2;
+		manager_commit(old->d->m.manager, tx, on_set, NULL);
+		run_until(sim.now + SEC);
+		assert_int_equal(store_level(truth.s), STORE_LEVEL_OLDEST - 2);
+
+		machine_off(old, false);
+		run_until(sim.now + 10 * MS);
+		machine_on(old);
+		bool migrated = false;
+		early_reads.answered = 0;
+		for (int64_t end = sim.now + 10 * SEC; !early_reads.answered && sim.now < end;
+		     run_until(sim.now + MS / 2))
+			migrated |= read_everywhere();
+		run_until(sim.now + SEC);
+		assert_true(migrated && early_reads.answered && !early_reads.open);
+
+		machine_on(off);
+		settle(CALM_MAX);
+		check_stores();
+		cluster_end();
+	}
+}
+
 static void test_same_seed_same_trace(void **state)
 {
 	(void)state;
@@ -540,6 +613,7 @@ int main(void)
 		cmocka_unit_test(test_a_clone_of_a_manager_disturbs_nobody),
 		cmocka_unit_test(test_ticks_have_their_effect),
 		cmocka_unit_test(test_nodes_are_behind_until_a_write_has_had_its_effect),
+		cmocka_unit_test(test_a_new_leader_converts_the_store_first),
 		cmocka_unit_test(test_same_seed_same_trace),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

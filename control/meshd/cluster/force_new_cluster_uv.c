@@ -16,6 +16,7 @@
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/peers.h"
 #include "control/meshd/node/address.h"
+#include "control/migrate/store.h"
 #include "control/net/seal.h"
 
 static int on_restore(void *arg, const void *p, size_t n, struct mesh_err *err)
@@ -45,11 +46,17 @@ static int begin_epoch(struct meshd *m, struct store *s, uint64_t index, struct 
 static int write_log(struct meshd *m, struct raft_seed *seed, struct store *s, struct mesh_err *err)
 {
 	struct buf data = { 0 };
-	int rc = begin_epoch(m, s, raft_seed_index(seed) + 1, err);
+	uint64_t index = raft_seed_index(seed);
+	int rc = migrate_loaded_store(s, &index, clock_wall_ns(), err);
 	if (rc)
 		return rc;
+
+	rc = begin_epoch(m, s, index + 1, err);
+	if (rc)
+		return rc;
+
 	store_snapshot_encode(s, &data);
-	return raft_seed_write(seed, m->st.member ? m->st.member : 1, 0, 0, &data, err);
+	return raft_seed_write(seed, m->st.member ? m->st.member : 1, index, 0, &data, err);
 }
 
 /* Rewrites this manager's log so that it is the only member. The manager role must be closed. On error the log is unchanged. */

@@ -18,6 +18,7 @@
 #include "control/meshd/cluster/restore.h"
 #include "control/meshd/manager/backup.h"
 #include "control/meshd/worker/network.h"
+#include "control/migrate/store.h"
 #include "control/model/nodes/pool.h"
 #include "control/net/sealed_file.h"
 
@@ -132,16 +133,13 @@ static int put_node(struct meshd *m, struct store *s, bool paused, struct mesh_e
 	return apply(s, tx, err);
 }
 
-/* The cluster is a copy until its owner ends this pause. This node is the only manager, so the level may rise. */
+/* The cluster is a copy until its owner ends this pause. */
 static int begin_pause(struct api_restore *r, struct mesh_err *err)
 {
 	if (!*r->backup || !store_get(r->store, STORE_BACKUP, MD_BACKUP_ID))
 		return 0;
 
 	struct store_tx *tx = store_tx_new(r->store, clock_wall_ns());
-	struct md_cluster *c = store_tx_edit(tx, STORE_CLUSTER, store_cluster(r->store)->meta.id);
-	c->level = store_level_known;
-
 	char now[CLOCK_TEXT_MAX];
 	struct md_backup *b = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
 	b->status.restored_at = store_tx_now(tx);
@@ -247,6 +245,10 @@ static int read_swarm(struct api_restore *r, struct mesh_err *err)
 	if (!rc)
 		rc = store_snapshot_decode(r->store, r->clear.data, r->clear.len, err);
 	buf_fini_secret(&r->clear);
+	uint64_t index = store_index(r->store);
+	if (!rc)
+		rc = migrate_loaded_store(r->store, &index, clock_wall_ns(), err);
+
 	const struct md_cluster *c = store_cluster(r->store);
 	if (!rc && (!c || !c->root_key.n))
 		rc = mesh_fail(err, MESH_E_CORRUPT, "the backup holds no swarm");

@@ -69,7 +69,8 @@ static void fill_welcome(struct manager *mgr, struct wire_welcome *w)
 	STORE_EACH(mgr->store, STORE_NODE, struct md_node, n) {
 		if (!n->manager || !n->manager->addr || !*n->manager->addr)
 			continue;
-		if (mgr->raft && n->manager->raft_id == raft_node_leader(mgr->raft))
+		/* A node calls a named leader at once, and would spin until the store is converted. */
+		if (mgr->raft && !mgr->migrating && n->manager->raft_id == raft_node_leader(mgr->raft))
 			mesh_id_set(w->leader.s, n->meta.id);
 		struct wire_manager *x = LIST_ADD(&w->managers);
 		mesh_id_set(x->node.s, n->meta.id);

@@ -154,7 +154,7 @@ static void on_own(void *arg, int status, uint64_t index, const struct mesh_err 
 		release(p);
 		return;
 	}
-	if (leads_no_more(status)) {
+	if (leads_no_more(status) || (p->read && manager_migrates(p->f->mgr))) {
 		ask_again(p);
 	} else if (p->read && !status) {
 		finish(p, 0, NULL);

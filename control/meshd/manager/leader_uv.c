@@ -2,7 +2,7 @@
 /*
  * What only the leader does. It works in passes: the dispatcher and the orchestrator put what changed or came due into one
  * transaction, Raft commits it, and each node is sent the changes it needs. Before the first pass, both learn of all tasks, in
- * pieces: clients' writes and heartbeats go on meanwhile.
+ * pieces: clients' writes and heartbeats go on meanwhile. Before both exist, the store is converted (control/migrate/store.h).
  */
 #include "base/os/clock.h"
 #include "base/os/log.h"
@@ -26,6 +26,7 @@
 #define CLOCK_CHECK (30 * NS_PER_SEC)
 
 static void on_timer(uv_timer_t *t);
+static void migrate(struct manager *mgr);
 
 /* ---- passes ---- */
 
@@ -151,24 +152,6 @@ static void step_dispatcher(struct manager *mgr, struct store_tx *tx)
 		         (long long)(disp_config_of(manager_heartbeat_ns(mgr)).doubt_ns / NS_PER_SEC));
 }
 
-static void propose(struct manager *mgr, struct store_tx *tx)
-{
-	CLEAN_BUF struct buf cmd = { 0 };
-	store_tx_encode(tx, &cmd);
-	mgr->in_flight = true;
-	raft_node_propose(mgr->raft, cmd.data, cmd.len, on_committed, mgr);
-}
-
-static void migrate(struct manager *mgr)
-{
-	struct store_tx *tx = store_tx_new(mgr->store, clock_wall_ns());
-	mgr->migrated = !migrate_store(tx);
-	if (!mgr->migrated)
-		propose(mgr, tx);
-	store_tx_free(tx);
-	arm(mgr);
-}
-
 static void decide(struct manager *mgr)
 {
 	struct turn_piece piece;
@@ -183,7 +166,10 @@ static void decide(struct manager *mgr)
 	int64_t jobs_at = jobs_pass(mgr->jobs, tx);
 	mgr->orch_at = MIN(mgr->orch_at, jobs_at);
 	if (store_tx_changes(tx)) {
-		propose(mgr, tx);
+		CLEAN_BUF struct buf cmd = { 0 };
+		store_tx_encode(tx, &cmd);
+		mgr->in_flight = true;
+		raft_node_propose(mgr->raft, cmd.data, cmd.len, on_committed, mgr);
 	} else {
 		disp_settled(mgr->disp, true);
 		jobs_settled(mgr->jobs, true);
@@ -210,11 +196,13 @@ static void rest(struct manager *mgr)
 static void on_timer(uv_timer_t *t)
 {
 	struct manager *mgr = CONTAINER_OF(t, struct manager, timer);
+	if (mgr->migrating) {
+		migrate(mgr);
+		return;
+	}
 	if (!mgr->orch || mgr->in_flight)
 		return;
-	if (!mgr->migrated)
-		migrate(mgr);
-	else if (mgr->knows)
+	if (mgr->knows)
 		decide(mgr);
 	else
 		learn(mgr);
@@ -330,32 +318,90 @@ static struct jobs *open_jobs(struct manager *mgr)
 	                                     on_feature_due, mgr, opt->state, &mgr->m->api });
 }
 
+static void begin_to_lead(struct manager *mgr)
+{
+	struct disp_config c = disp_config_of(manager_heartbeat_ns(mgr));
+	mgr->disp = disp_new(mgr->store, &c, turns_now());
+	mgr->orch = orch_new(mgr->store, &mgr->m->rng);
+	orch_zones(mgr->orch, load_zone);
+	orch_may_ask(mgr->orch);
+	mgr->knows = mgr->tells = false;
+	store_watch(mgr->store, on_store, mgr);
+	mgr->jobs = open_jobs(mgr);
+	manager_set_synced(mgr);
+	mgr->members_at = 0;
+	mgr->silent.len = 0;
+	mgr->m->leads_since = uv_now(mgr->m->loop);
+	log_info("this node leads the swarm");
+	manager_kick(mgr);
+	if (mgr->m->manager) /* NULL while manager_open runs; cluster_init checks afterwards */
+		mgr->m->manager_ops->on_leads(mgr->m);
+}
+
+static void cease_to_lead(struct manager *mgr)
+{
+	store_unwatch(mgr->store, on_store, mgr);
+	jobs_close(TAKE(mgr->jobs));
+	orch_free(TAKE(mgr->orch));
+	disp_free(TAKE(mgr->disp));
+	log_warn("this node does not lead the swarm any more");
+	agents_send_elsewhere(mgr);
+	mgr->m->manager_ops->on_leads_no_more(mgr->m);
+}
+
+/* MESH_E_OUT_OF_SEQUENCE means that another write was first. The next attempt converts its result. */
+static void on_migrated(void *arg, int status, uint64_t, const struct mesh_err *err)
+{
+	struct manager *mgr = arg;
+	if (!mgr->migrating || mgr->closing)
+		return;
+
+	bool failed = status && status != MESH_E_OUT_OF_SEQUENCE;
+	if (failed && status != mgr->migration_status)
+		log_error("cannot convert what an earlier version has stored; trying again reason=\"%s\"",
+		          mesh_err_text(err, status));
+	mgr->migration_status = status;
+	uv_timer_start(&mgr->timer, on_timer, failed ? RETRY_MS : 0, 0);
+}
+
+/* Returns false if no conversion has work. */
+static bool next_conversion(const struct manager *mgr, struct buf *cmd)
+{
+	struct store_tx *tx = store_tx_new(mgr->store, clock_wall_ns());
+	bool has_work = migrate_store(tx);
+	if (has_work)
+		store_tx_encode(tx, cmd);
+	store_tx_free(tx);
+	return has_work;
+}
+
+static void migrate(struct manager *mgr)
+{
+	CLEAN_BUF struct buf cmd = { 0 };
+	if (next_conversion(mgr, &cmd)) {
+		raft_node_propose(mgr->raft, cmd.data, cmd.len, on_migrated, mgr);
+		return;
+	}
+
+	mgr->migrating = false;
+	log_info("converted what an earlier version has stored level=%u", store_level(mgr->store));
+	begin_to_lead(mgr);
+	forward_kick(mgr->forward);
+}
+
 void leader_set(struct manager *mgr, bool leads)
 {
-	if (leads && !mgr->orch) {
-		struct disp_config c = disp_config_of(manager_heartbeat_ns(mgr));
-		mgr->disp = disp_new(mgr->store, &c, turns_now());
-		mgr->orch = orch_new(mgr->store, &mgr->m->rng);
-		orch_zones(mgr->orch, load_zone);
-		orch_may_ask(mgr->orch);
-		mgr->migrated = mgr->knows = mgr->tells = false;
-		store_watch(mgr->store, on_store, mgr);
-		mgr->jobs = open_jobs(mgr);
-		manager_set_synced(mgr);
-		mgr->members_at = 0;
-		mgr->silent.len = 0;
-		mgr->m->leads_since = uv_now(mgr->m->loop);
-		log_info("this node leads the swarm");
-		manager_kick(mgr);
-		if (mgr->m->manager) /* NULL while manager_open runs; cluster_init checks afterwards */
-			mgr->m->manager_ops->on_leads(mgr->m);
-	} else if (!leads && mgr->orch) {
-		store_unwatch(mgr->store, on_store, mgr);
-		jobs_close(TAKE(mgr->jobs));
-		orch_free(TAKE(mgr->orch));
-		disp_free(TAKE(mgr->disp));
-		log_warn("this node does not lead the swarm any more");
-		agents_send_elsewhere(mgr);
-		mgr->m->manager_ops->on_leads_no_more(mgr->m);
-	}
+	mgr->migrating = false;
+	if (!leads && mgr->orch)
+		cease_to_lead(mgr);
+	if (!leads || mgr->orch)
+		return;
+
+	/* Raft may still be opening, so the first proposal waits for the timer. */
+	CLEAN_BUF struct buf cmd = { 0 };
+	mgr->migrating = next_conversion(mgr, &cmd);
+	if (!mgr->migrating)
+		begin_to_lead(mgr);
+	else if (!mgr->closing)
+		uv_timer_start(&mgr->timer, on_timer, 0, 0);
 }

@@ -25,6 +25,8 @@ void manager_close(struct manager *mgr, void (*cb)(void *arg), void *arg);
 void manager_moved(struct manager *mgr, const struct mesh_err *why);
 struct store *manager_store(struct manager *mgr);
 bool manager_leads(const struct manager *mgr);
+/* Does it lead in Raft, but still convert what an earlier version has stored? manager_leads is false until then. */
+bool manager_migrates(const struct manager *mgr);
 uint64_t manager_leader(const struct manager *mgr); /* the leader's Raft id; 0: not known */
 /* Takes tx. */
 void manager_commit(struct manager *mgr, struct store_tx *tx, api_done done, void *arg);

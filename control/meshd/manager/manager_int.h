@@ -53,10 +53,11 @@ struct manager {
 	struct map refused;                      /* versions.c: the ids of nodes */
 	uv_timer_t timer;
 	bool in_flight, closing;
-	bool migrated;                           /* this leader has converted what earlier versions stored */
-	bool knows;                              /* orchestrator and disp know all tasks */
-	bool tells;                              /* there are more messages for nodes */
-	bool moves_changed;                      /* so may have the lists of moves */
+	bool migrating;       /* It leads in Raft, and converts the store before it answers reads or takes sessions. */
+	int migration_status; /* of the last commit of a conversion */
+	bool knows;           /* orchestrator and disp know all tasks */
+	bool tells;           /* there are more messages for nodes */
+	bool moves_changed;   /* so may have the lists of moves */
 	int64_t disp_at, orch_at;                /* next deadlines: turns_now, wall clock */
 	int64_t members_at;                      /* next call of members_pass: turns_now */
 	bool member_changes;                     /* a change of Raft's members is under way */

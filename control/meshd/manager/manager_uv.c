@@ -28,6 +28,11 @@ bool manager_leads(const struct manager *mgr)
 	return mgr->orch != NULL;
 }
 
+bool manager_migrates(const struct manager *mgr)
+{
+	return mgr->migrating;
+}
+
 size_t manager_sessions(const struct manager *mgr)
 {
 	return mgr->sessions.count;
@@ -261,7 +266,7 @@ void manager_set_synced(struct manager *mgr)
 
 bool manager_sync(struct manager *mgr, api_done done, void *arg)
 {
-	if (members_sole(mgr))
+	if (members_sole(mgr) && !mgr->migrating)
 		return false;
 	forward_read(mgr->forward, done, arg);
 	return true;

@@ -246,6 +246,7 @@ void manager_on_peer_message(struct manager *mgr, unsigned kind, const void *msg
 
 /* A read or write that another manager sent to this one. */
 struct asked {
+	const struct manager *mgr;
 	struct net_conn *from; /* a reference */
 	uint64_t number;
 	bool read;
@@ -253,7 +254,13 @@ struct asked {
 
 static void on_answer(void *arg, int status, uint64_t index, const struct mesh_err *err)
 {
+	static const struct mesh_err migrates = { MESH_E_NO_LEADER, "the leader converts the stored state" };
 	CLEAN_FREE struct asked *a = arg;
+	if (a->read && a->mgr->migrating) { /* The other manager asks again. */
+		status = migrates.code;
+		err = &migrates;
+	}
+
 	struct peer_done d = { .number = a->number, .code = status, .index = index };
 	struct buf b = { 0 };
 	if (status)
@@ -272,7 +279,7 @@ static void answer(struct agent_session *s, const struct peer_request *r, bool r
 	if (!read && forward_knows(s->mgr->forward, r->command.p, r->command.n))
 		return;
 	struct asked *a = XNEW(struct asked);
-	*a = (struct asked){ net_ref(s->conn), r->number, read };
+	*a = (struct asked){ s->mgr, net_ref(s->conn), r->number, read };
 	if (read)
 		raft_node_read(s->mgr->raft, on_answer, a);
 	else
