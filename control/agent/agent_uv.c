@@ -19,7 +19,6 @@
 #include "control/agent/standalone/leases.h"
 #include "control/agent/standalone/networks.h"
 #include "control/agent/standalone/restart_uv.h"
-#include "control/agent/standalone/upgrade.h"
 #include "control/agent/task/actions.h"
 #include "control/agent/task/assign.h"
 #include "control/agent/task/attach.h"
@@ -164,7 +163,7 @@ int agent_open(uv_loop_t *loop, const struct agent_config *c, const struct agent
 	agent_adopt(a);
 	volumes_doubt_empty(a);
 	plugins_open(a, &c->plugin_dirs, c->plugin_timeout_ms);
-	standalone_upgrade(a);
+	leases_drop_unowned(a);
 	volumes_sweep_soon(a);
 	images_set_use(a->images, agent_image_use, a);
 	images_release(a->images);

@@ -36,6 +36,7 @@
 #include "control/meshd/worker/outcomes.h"
 #include "control/meshd/worker/port.h"
 #include "control/meshd/worker/session.h"
+#include "control/migrate/disk.h"
 #include "control/model/objects/task.h"
 #include "control/net/confined/process.h"
 #include "control/meshd/worker/seen.h"
@@ -322,6 +323,8 @@ static int start(struct meshd *m, struct mesh_err *err)
 	int rc = state_open(o->state, err);
 	if (!rc)
 		rc = mend_files(o->state, err);
+	if (!rc)
+		rc = migrate_disk(o->state, err);
 	if (rc)
 		return rc;
 	rc = fs_make_dirs(o->run, 0711, err);
@@ -368,6 +371,7 @@ static int start(struct meshd *m, struct mesh_err *err)
 	if (!rc)
 		rc = agent_open(m->loop, &ac, &agent_ops_, m, &m->agent, err);
 	if (!rc) {
+		migrate_containers(m->agent);
 		images_set_mirrors(agent_images(m->agent), &o->mirrors);
 		node_parts_open(&m->parts, network_env(m->network), NODE_AGENT);
 	}
@@ -409,6 +413,8 @@ int main(int argc, char **argv)
 	static struct options o; /* its lists live as long as the process */
 	struct mesh_err err = { 0 };
 	int rc = options_parse(&o, argc, argv, &err);
+	if (!rc)
+		rc = migrate_state_name(&o, &err);
 	if (rc) {
 		if (rc < 0)
 			fprintf(stderr, "meshd: %s\n", mesh_err_text(&err, rc));

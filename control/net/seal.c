@@ -163,12 +163,13 @@ static struct seal_key *key_of(const uint8_t id[SEAL_ID_BYTES], const uint8_t ke
 	return k;
 }
 
-int seal_key_make(const char *dir, struct seal_key **out, struct mesh_err *err)
+static int make(const char *dir, bool settled, struct seal_key **out, struct mesh_err *err)
 {
 	uint8_t raw[SEAL_ID_BYTES + KEY_BYTES];
 	random_bytes(raw, sizeof(raw));
 	struct seal_key *k = key_of(raw, raw + SEAL_ID_BYTES);
 	mesh_wipe(raw, sizeof(raw));
+	k->settled = settled;
 	int rc = save(k, dir, err);
 	if (rc) {
 		seal_key_free(k);
@@ -176,6 +177,16 @@ int seal_key_make(const char *dir, struct seal_key **out, struct mesh_err *err)
 	}
 	*out = k;
 	return 0;
+}
+
+int seal_key_make(const char *dir, struct seal_key **out, struct mesh_err *err)
+{
+	return make(dir, true, out, err);
+}
+
+int seal_key_make_unsettled(const char *dir, struct seal_key **out, struct mesh_err *err)
+{
+	return make(dir, false, out, err);
 }
 
 int seal_key_derive(const char *passphrase, const uint8_t salt[16], struct seal_cost cost, struct seal_key **out,

@@ -48,7 +48,8 @@ void seal_unlock_make(struct bytes *out);
 int seal_key_make(const char *dir, struct seal_key **out, struct mesh_err *err) MESH_MUST_CHECK;
 void seal_key_free(struct seal_key *k);
 const uint8_t *seal_key_id(const struct seal_key *k);
-/* Is all data of this directory encrypted? If not, unencrypted files of an older version are accepted too. */
+/* A key is unsettled while control/migrate/clear_log.c seals a log with it. Afterwards no file in clear is accepted. */
+int seal_key_make_unsettled(const char *dir, struct seal_key **out, struct mesh_err *err) MESH_MUST_CHECK;
 bool seal_key_settled(const struct seal_key *k);
 int seal_key_settle(struct seal_key *k, const char *dir, struct mesh_err *err) MESH_MUST_CHECK;
 /* Cost of scrypt. It uses 128 * r << log2_n bytes of memory. */

@@ -6,6 +6,7 @@
  */
 #include "control/manager/raft/mark.h"
 #include "control/manager/raft/wal_impl.h"
+#include "control/migrate/disk_conversions.h"
 #include "tests/support/wal_clear.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
@@ -64,7 +65,7 @@ static void sealed(const uint8_t *p, size_t n)
 	buf_fini(&b);
 }
 
-/* Unsealed records read the same after they were sealed. */
+/* What the conversion makes of unsealed records is read like any segment. */
 static void clear(const uint8_t *p, size_t n)
 {
 	struct buf b = { 0 };
@@ -74,27 +75,10 @@ static void clear(const uint8_t *p, size_t n)
 		clear_record(&b, 0, p[off + 28], p[off + 29], get64(p + off + 8), get64(p + off + 16), 1,
 		             !record_size(p, n, off + size), p + off + WAL_RECORD_BYTES,
 		             p[off] | (size_t)p[off + 1] << 8);
-	struct wal_content c[2] = { 0 };
-	uint64_t max[2] = { 0 };
-	size_t keep = 0, again = 0;
-	uint32_t batch = 0;
-	struct mesh_err err = { 0 };
-	struct wal_file f = { "fuzz", b.data, b.len, 42, key() };
-	if (wal_segment_decode(&f, true, &batch, &c[0], &max[0], &keep, &err) == 0 && keep) {
-		struct seal_nonce nonce;
-		struct wal_sealer s = { .key = key(), .nonce = &nonce };
-		struct buf to = { 0 };
-		seal_nonce_init(&nonce);
-		wal_segment_seal(&s, b.data, keep, &to);
-		f = (struct wal_file){ "fuzz", to.data, to.len, 42, key() };
-		batch = 0;
-		if (wal_segment_decode(&f, false, &batch, &c[1], &max[1], &again, &err) || again != to.len ||
-		    max[0] != max[1] || c[0].entries.len != c[1].entries.len || c[0].term != c[1].term)
-			abort();
-		buf_fini(&to);
-	}
-	wal_content_fini(&c[0]);
-	wal_content_fini(&c[1]);
+	struct buf to = { 0 };
+	if (!clear_file_seal(&(struct wal_file){ "fuzz", b.data, b.len, 42, key() }, true, &to, NULL))
+		segment(to.data, to.len, false);
+	buf_fini(&to);
 	buf_fini(&b);
 }
 
@@ -107,6 +91,8 @@ static void snapshot(const uint8_t *p, size_t n)
 		buf_fini(&s.data);
 	else if (!err.msg[0])
 		abort();
+	CLEAN_BUF struct buf converted = { 0 };
+	(void)!clear_file_seal(&f, true, &converted, NULL);
 	struct wal_snap_layout l;
 	int rc = wal_snap_layout(p, n, &l);
 	(void)rc;

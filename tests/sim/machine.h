@@ -550,12 +550,6 @@ int seal_key_load(const char *dir, const struct bytes *unlock, struct seal_key *
 	return 0;
 }
 
-int seal_key_settle(struct seal_key *k, const char *dir, struct mesh_err *err)
-{
-	(void)k, (void)dir, (void)err;
-	return 0;
-}
-
 void seal_key_free(struct seal_key *k)
 {
 	(void)k;

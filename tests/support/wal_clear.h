@@ -2,6 +2,8 @@
 /* Writes log segments and snapshots of earlier versions: layout 1, payloads not sealed. */
 #pragma once
 
+#define WAL_CLEAR_HEADER_BYTES 32
+
 #include "control/manager/raft/crc32c.h"
 #include "control/manager/raft/wal_impl.h"
 

@@ -45,7 +45,7 @@ static bool is_initial(const struct lease *x)
 	return x->task->spec.attachment->auto_remove;
 }
 
-/* The id of its task at the managers. A lease that upgrade.c made has its container's task, perhaps with others. */
+/* The id of its task at the managers. A lease that migrate_containers made has its container's task, perhaps with others. */
 static const char *remote_id(const struct lease *x)
 {
 	const char *converted = x->task->spec.attachment->previous;
@@ -209,6 +209,13 @@ int leases_open(struct agent *a, struct mesh_err *err)
 	if (a->leases.len) /* their order is that of a container's interfaces */
 		qsort(a->leases.data, a->leases.len, sizeof(*a->leases.data), by_age);
 	return rc;
+}
+
+void leases_drop_unowned(struct agent *a)
+{
+	for (size_t i = a->leases.len; i-- > 0;)
+		if (!agent_task_of(a, container_of(a->leases.data[i]), NULL))
+			lease_delete(a->leases.data[i]);
 }
 
 void leases_close(struct agent *a)

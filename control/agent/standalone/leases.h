@@ -15,6 +15,8 @@ struct atask;
 struct lease;
 
 int leases_open(struct agent *a, struct mesh_err *err) MESH_MUST_CHECK;
+/* Deletes the leases that a crash has left without a container. It follows the loading of the tasks. */
+void leases_drop_unowned(struct agent *a);
 void leases_close(struct agent *a);
 
 /* ---- the leases of a container, by its whole id ---- */
@@ -70,7 +72,7 @@ void leases_on_snapshot(struct agent *a, const struct map *tasks);
 /* Removes the endpoints of this node's leases from d: the containers have their own (endpoints.h). */
 void leases_filter(struct agent *a, struct dp_delta *d);
 
-/* ---- for upgrade.c ---- */
+/* ---- for control/migrate/containers.c ---- */
 
 void lease_save(const struct lease *x);
 /* Frees x and deletes its file, without a word to the managers. */

@@ -6,10 +6,8 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
-#include "base/os/clock.h"
 #include "base/os/fs.h"
 #include "base/os/log.h"
 #include "base/core/map.h"
@@ -20,7 +18,6 @@
 #include "control/model/volumes/volumes.h"
 
 #define ABSENT_MAX 32 /* sources that are remembered while they are gone, because their disk may come back */
-#define MAKING_S 2    /* from the note of a source until its task has made it */
 
 static void note(const char *state_dir, const char *service, const char *source)
 {
@@ -49,7 +46,7 @@ static char *mark_of(const char *state_dir, const char *source)
 	return xasprintf("%s/binds/made/%016llx", state_dir, (unsigned long long)hash64(path, strlen(path)));
 }
 
-static void mark(const char *state_dir, const char *source)
+void binds_mark_made(const char *state_dir, const char *source)
 {
 	CLEAN_FREE char *dir = xasprintf("%s/binds/made", state_dir), *link = mark_of(state_dir, source);
 	if (fs_make_dirs(dir, 0700, NULL) || (symlink(source, link) && errno != EEXIST))
@@ -69,36 +66,13 @@ int binds_make(const char *state_dir, const char *source, struct mesh_err *err)
 	CLEAN_FREE char *path = path_clean(source);
 	struct stat st;
 	for (char *slash; (slash = strrchr(path, '/')) && lstat(path, &st) && errno == ENOENT; *slash = '\0')
-		mark(state_dir, path);
+		binds_mark_made(state_dir, path);
 	return fs_make_dirs(source, 0755, err);
 }
 
 bool binds_made(const char *state_dir, const char *source)
 {
 	return is_marked(state_dir, source) && !folder_is_shared(source);
-}
-
-/* Earlier releases have left no mark, but they wrote the note just before they made the folder. */
-static bool follows_note(int dir, const char *name, const char *source)
-{
-	struct stat link;
-	struct statx st;
-	if (fstatat(dir, name, &link, AT_SYMLINK_NOFOLLOW) ||
-	    statx(AT_FDCWD, source, 0, STATX_TYPE | STATX_BTIME, &st) || !(st.stx_mask & STATX_BTIME) ||
-	    !S_ISDIR(st.stx_mode))
-		return false;
-	double later = difftime(st.stx_btime.tv_sec, link.st_mtim.tv_sec) +
-	               ((double)st.stx_btime.tv_nsec - (double)link.st_mtim.tv_nsec) / NS_PER_SEC;
-	return later >= 0 && later < MAKING_S;
-}
-
-static bool find_made(const char *state_dir, int dir, const char *name, const char *source)
-{
-	if (folder_is_shared(source))
-		return false;
-	if (!is_marked(state_dir, source) && follows_note(dir, name, source))
-		mark(state_dir, source);
-	return is_marked(state_dir, source);
 }
 
 /* ---- the list ---- */
@@ -140,7 +114,7 @@ bool binds_list(const char *state_dir, struct wire_volumes *out)
 		if (has != SOURCE_FILES)
 			continue;
 		bool named = ++listed <= WIRE_DATA_MAX && *text;
-		bool made = named && find_made(state_dir, dirfd(dir), e->d_name, source);
+		bool made = named && binds_made(state_dir, source);
 		*LIST_ADD(&out->data) = (struct wire_data){ WIRE_BIND, xstrdup(source),
 			                                    .service = xstrdup(named ? text : NULL), .made = made };
 	}

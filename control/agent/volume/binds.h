@@ -11,6 +11,8 @@
 void binds_note(const char *state_dir, const struct md_task *t);
 /* Makes the folder and those above it, if they are missing. */
 int binds_make(const char *state_dir, const char *source, struct mesh_err *err) MESH_MUST_CHECK;
+/* Remembers that meshd has made the folder. */
+void binds_mark_made(const char *state_dir, const char *source);
 /* Has meshd made the folder, on a disk of this machine? */
 bool binds_made(const char *state_dir, const char *source);
 /* Adds the sources that may have files. False: they cannot be listed. */

@@ -29,7 +29,7 @@ bool raft_mark_lost(const struct raft_mark *m, uint64_t cluster, uint64_t member
 	for (size_t i = 0; m->cluster == cluster && i < MARK_FORMER; i++)
 		if (m->former[i] == member)
 			return true;
-	/* Earlier versions write no mark. A snapshot without a batch is what is left of a log. */
+	/* The mark may be gone too. A snapshot without a batch is what is left of a log. */
 	return !end->batch && (had_log || end->last);
 }
 

@@ -21,7 +21,6 @@ int64_t wal_test_space = -1;
 
 struct segment {
 	uint64_t number, max_index;
-	size_t clear; /* length of its valid part if it is not sealed, else 0 */
 };
 
 struct wal {
@@ -33,7 +32,6 @@ struct wal {
 	struct wal_sealer sealer; /* for the newest segment */
 	struct seal_nonce nonce;
 	size_t off;          /* end of the newest segment */
-	bool clear;          /* some file is not sealed yet */
 	bool reset_missing;  /* the snapshot replaced the log, and no record says so yet */
 	uint64_t term, vote; /* the last ones written */
 	uint64_t last;       /* index of the last entry */
@@ -205,8 +203,6 @@ static int load_snapshot(struct wal *w, struct wal_content *c, struct mesh_err *
 		                         err);
 	if (rc && err)
 		(void)mesh_wrap(err, rc, "%s", w->dir);
-	if (!rc && wal_file_version(b.data, b.len) == WAL_CLEAR_VERSION)
-		w->clear = true;
 	vec_fini(&n);
 	return rc;
 }
@@ -224,8 +220,7 @@ static int cut_tail(struct wal *w, const char *name, const struct buf *b, size_t
 	if (w->fd < 0)
 		return mesh_fail(err, -errno, "%s/%s", w->dir, name);
 	w->off = keep;
-	if (wal_file_version(b->data, b->len) == WAL_VERSION)
-		wal_header_resume(&w->sealer, b->data);
+	wal_header_resume(&w->sealer, b->data);
 	if (wal_tail_is_zero(b->data, b->len, keep))
 		return 0;
 	log_warn("raft log: cut off a write that never finished file=%s/%s offset=%zu", w->dir, name, keep);
@@ -248,10 +243,6 @@ static int load_segment(struct wal *w, uint64_t number, bool last, struct wal_co
 	if (rc) {
 		(void)mesh_wrap(err, rc, "%s", w->dir);
 		goto out;
-	}
-	if (keep && wal_file_version(b.data, b.len) == WAL_CLEAR_VERSION) {
-		s.clear = keep;
-		w->clear = true;
 	}
 	if (keep)
 		vec_push(&w->segments, s);
@@ -311,55 +302,6 @@ static int load(struct wal *w, struct wal_content *c, struct mesh_err *err)
 	return rc;
 }
 
-/* ---- sealing files of layout 1 ---- */
-
-static int write_tmp(const struct wal *w, const char *tmp, const struct buf *b);
-
-/* Replaces a segment by a sealed copy, atomically. */
-static int seal_segment(struct wal *w, struct segment *s, bool last, struct mesh_err *err)
-{
-	char name[NAME_MAX_], tmp[NAME_MAX_ + 4];
-	struct buf clear = { 0 }, sealed = { 0 };
-	snprintf(tmp, sizeof(tmp), "%s.tmp", segment_name(s->number, name));
-	int rc = read_file(w, name, &clear, err);
-	if (rc)
-		goto out;
-	wal_segment_seal(&w->sealer, clear.data, s->clear, &sealed);
-	rc = write_tmp(w, tmp, &sealed);
-	if (!rc && renameat(w->dir_fd, tmp, w->dir_fd, name))
-		rc = -errno;
-	if (rc) {
-		(void)unlinkat(w->dir_fd, tmp, 0); /* it is removed at the next start */
-		rc = mesh_fail(err, rc, "%s/%s: sealing it", w->dir, name);
-		goto out;
-	}
-	s->clear = 0;
-	if (last) {
-		close(w->fd);
-		w->fd = openat(w->dir_fd, name, O_RDWR | O_CLOEXEC);
-		w->off = sealed.len;
-		rc = w->fd < 0 ? mesh_fail(err, -errno, "%s/%s", w->dir, name) : 0;
-	}
-out:
-	buf_fini(&clear);
-	buf_fini(&sealed);
-	return rc;
-}
-
-/* After a crash in between, the next start seals the rest. */
-static int seal_all(struct wal *w, const struct wal_snapshot *snap, struct mesh_err *err)
-{
-	int rc = snap->index ? wal_snapshot_write(w, snap, err) : 0;
-	for (size_t i = 0; !rc && i < w->segments.len; i++)
-		if (w->segments.data[i].clear)
-			rc = seal_segment(w, &w->segments.data[i], i + 1 == w->segments.len, err);
-	if (!rc)
-		rc = sync_dir(w, err);
-	if (!rc)
-		log_info("raft log: sealed what a former version had written in clear dir=%s", w->dir);
-	return rc;
-}
-
 /* Without it, entries written from now on would not fit the ones before the snapshot. */
 static int write_reset(struct wal *w, const struct wal_snapshot *snap, struct mesh_err *err)
 {
@@ -383,8 +325,6 @@ int wal_open(const char *dir, uint64_t cluster, const struct seal_key *key, stru
 		remove_rubbish(w);
 		rc = load(w, content, err);
 	}
-	if (!rc && w->clear)
-		rc = seal_all(w, &content->snap, err);
 	if (!rc && w->reset_missing)
 		rc = write_reset(w, &content->snap, err);
 	if (rc) {
@@ -425,6 +365,8 @@ bool wal_spare_wanted(const struct wal *w)
 {
 	return !w->spare && w->off > WAL_SEGMENT_BYTES / 2 && wal_test_space < 0;
 }
+
+static int write_tmp(const struct wal *w, const char *tmp, const struct buf *b);
 
 int wal_spare_make(const struct wal *w)
 {

@@ -10,8 +10,8 @@
  *          A batch is what one fdatasync makes durable. A flag marks its last record: an incomplete last batch was
  *          interrupted by a power loss, anything else is damage (docs/internals/raft.md).
  * Sealed:  every payload, and a snapshot in pieces, is encrypted and bound to its header, position and file
- *          (control/net/seal.h, docs/internals/stored-state.md). Files of layout 1 are not sealed and name no key; wal_open
- *          replaces them by sealed ones.
+ *          (control/net/seal.h, docs/internals/stored-state.md). Files of layout 1 are not sealed, and are refused
+ *          (control/migrate/clear_log.c).
  * Blocks:  every function. One thread at a time, except that a snapshot and a batch may be written at once.
  * Errors:  name the file and the offset.
  */
@@ -56,9 +56,8 @@ struct wal;
 /* Is any file sealed, so that reading it needs the data key? */
 bool wal_sealed(const char *dir);
 /*
- * Creates dir if missing, locks it, reads all files, cuts off an incomplete last write. Seals files of layout 1; once
- * the key is settled they are refused instead. key is borrowed until wal_close. -EBUSY, MESH_E_CORRUPT, MESH_E_VERSION,
- * -errno.
+ * Creates dir if missing, locks it, reads all files, cuts off an incomplete last write. key is borrowed until
+ * wal_close. -EBUSY, MESH_E_CORRUPT, MESH_E_VERSION, -errno.
  */
 int wal_open(const char *dir, uint64_t cluster, const struct seal_key *key, struct wal **out,
              struct wal_content *content, struct mesh_err *err) MESH_MUST_CHECK;

@@ -91,9 +91,8 @@ static void bind_record(const uint8_t *header, uint64_t at, const uint8_t *rec, 
 	put32(out + WAL_HEADER_BYTES + 8 + 4, 0); /* the checksum covers the encrypted payload and is computed later */
 }
 
-/* rec: a record with its payload in clear. at: its offset in the segment. */
-static void seal_record(struct wal_sealer *s, const uint8_t *rec, uint32_t batch, uint8_t flags, size_t at,
-                        struct buf *out)
+size_t wal_record_seal(struct wal_sealer *s, const uint8_t *rec, uint32_t batch, uint8_t flags, size_t at,
+                       struct buf *out)
 {
 	uint8_t bound[BOUND_BYTES];
 	uint32_t n = get32(rec), sealed = n + SEAL_BYTES;
@@ -107,28 +106,20 @@ static void seal_record(struct wal_sealer *s, const uint8_t *rec, uint32_t batch
 	memset(to + WAL_RECORD_BYTES + sealed, 0, padded(sealed) - sealed);
 	put32(to + 4, record_crc(to, s->seed));
 	out->len += WAL_RECORD_BYTES + padded(sealed);
+	return WAL_RECORD_BYTES + padded(n);
 }
 
 void wal_batch_seal(struct wal_sealer *s, const uint8_t *p, size_t n, size_t last, uint32_t batch, size_t at,
                     struct buf *out)
 {
 	at -= out->len;
-	for (size_t off = 0; off < n; off += WAL_RECORD_BYTES + padded(get32(p + off)))
-		seal_record(s, p + off, batch, off == last ? REC_END : 0, at + out->len, out);
-}
-
-void wal_segment_seal(struct wal_sealer *s, const uint8_t *p, size_t good, struct buf *out)
-{
-	wal_header_encode(s, get64(p + 16), get32(p + 24), get32(p + 28));
-	buf_put(out, s->header, WAL_HEADER_BYTES);
-	for (size_t off = WAL_CLEAR_HEADER_BYTES; off < good; off += WAL_RECORD_BYTES + padded(get32(p + off)))
-		seal_record(s, p + off, get32(p + off + 24), p[off + 30], out->len, out);
+	for (size_t off = 0; off < n;)
+		off += wal_record_seal(s, p + off, batch, off == last ? REC_END : 0, at + out->len, out);
 }
 
 /* ---- segments ---- */
 
-/* Covers the whole header but the checksum itself. */
-static uint32_t header_crc(const uint8_t *p, size_t n)
+uint32_t wal_header_crc(const uint8_t *p, size_t n)
 {
 	return crc32c(crc32c(0, p, 12), p + 16, n - 16);
 }
@@ -148,7 +139,7 @@ void wal_header_encode(struct wal_sealer *s, uint64_t cluster, uint32_t number, 
 	put32(out + 24, number);
 	put32(out + 28, batch);
 	memcpy(out + 32, seal_key_id(s->key), SEAL_ID_BYTES);
-	put32(out + 12, header_crc(out, WAL_HEADER_BYTES));
+	put32(out + 12, wal_header_crc(out, WAL_HEADER_BYTES));
 	wal_header_resume(s, out);
 }
 
@@ -250,19 +241,19 @@ int wal_in_clear(struct mesh_err *err, const struct wal_file *f)
 	                 f->name);
 }
 
-static int check_header(const struct wal_file *f, uint32_t version, size_t size, struct mesh_err *err)
+static int check_header(const struct wal_file *f, uint32_t version, struct mesh_err *err)
 {
 	const uint8_t *p = f->p;
 	if (memcmp(p, segment_magic, 8) != 0)
 		return wal_damaged(err, f->name, 0, "not a log segment");
-	if (version != WAL_VERSION && version != WAL_CLEAR_VERSION)
+	if (version == WAL_CLEAR_VERSION)
+		return wal_in_clear(err, f);
+	if (version != WAL_VERSION)
 		return wal_other_version(err, f, version);
-	if (get32(p + 12) != header_crc(p, size))
+	if (get32(p + 12) != wal_header_crc(p, WAL_HEADER_BYTES))
 		return wal_damaged(err, f->name, 0, "header");
 	if (get64(p + 16) != f->cluster)
 		return mesh_fail(err, MESH_E_INVALID, "%s: belongs to another cluster", f->name);
-	if (version == WAL_CLEAR_VERSION)
-		return seal_key_settled(f->key) ? wal_in_clear(err, f) : 0;
 	return memcmp(p + 32, seal_key_id(f->key), SEAL_ID_BYTES) == 0 ? 0 : wal_other_key(err, f, p + 32);
 }
 
@@ -351,18 +342,18 @@ static bool open_record(const struct wal_file *f, size_t off, struct record *r, 
 	return true;
 }
 
-static int take_records(const struct wal_file *f, size_t from, size_t good, struct wal_content *c, uint64_t *max_index,
+static int take_records(const struct wal_file *f, size_t good, struct wal_content *c, uint64_t *max_index,
                         struct mesh_err *err)
 {
-	uint32_t seed = crc32c(0, f->p, from);
+	uint32_t seed = crc32c(0, f->p, WAL_HEADER_BYTES);
 	CLEAN_BUF struct buf scratch = { 0 };
 	struct record r;
 	int rc = 0;
-	for (size_t off = from; !rc && off < good; off += r.size) {
+	for (size_t off = WAL_HEADER_BYTES; !rc && off < good; off += r.size) {
 		const char *wrong = NULL;
 		if (!record_at(f->p, f->n, off, seed, &r))
 			wrong = "record";
-		else if (from == WAL_HEADER_BYTES && !open_record(f, off, &r, &scratch))
+		else if (!open_record(f, off, &r, &scratch))
 			rc = wal_does_not_open(err, f, off);
 		else
 			wrong = take_record(c, &r, max_index);
@@ -372,23 +363,12 @@ static int take_records(const struct wal_file *f, size_t from, size_t good, stru
 	return rc;
 }
 
-int wal_segment_decode(const struct wal_file *f, bool last, uint32_t *batch, struct wal_content *c, uint64_t *max_index,
-                       size_t *keep, struct mesh_err *err)
+int wal_segment_measure(const struct wal_file *f, size_t head, bool last, uint32_t *batch, size_t *keep,
+                        struct mesh_err *err)
 {
 	const char *name = f->name;
 	const uint8_t *p = f->p;
 	size_t n = f->n;
-	uint32_t version = wal_file_version(p, n);
-	size_t head = version == WAL_CLEAR_VERSION ? WAL_CLEAR_HEADER_BYTES : WAL_HEADER_BYTES;
-	*keep = 0;
-	/* The header is durable before any record is written, so without a header there are no records. */
-	if (last && (n < head || (all_zero(p, n))))
-		return 0;
-	if (n < head)
-		return wal_damaged(err, name, 0, "cut short");
-	int rc = check_header(f, version, head, err);
-	if (rc)
-		return rc;
 	uint32_t seed = crc32c(0, p, head), after = 0;
 	uint32_t before = get32(p + 28);
 	if (*batch && *batch != before)
@@ -406,12 +386,28 @@ int wal_segment_decode(const struct wal_file *f, bool last, uint32_t *batch, str
 	uint32_t torn = x.ended ? x.batch + 1 : x.batch;
 	if (!clean && later_records(p, n, x.stop, seed, &after) && (int32_t)(after - torn) > 0)
 		return wal_damaged(err, name, x.stop, "record");
-	rc = take_records(f, head, x.good, c, max_index, err);
-	if (rc)
-		return rc;
 	*batch = x.ended ? x.batch : x.batch - 1;
 	*keep = x.good;
 	return 0;
+}
+
+int wal_segment_decode(const struct wal_file *f, bool last, uint32_t *batch, struct wal_content *c, uint64_t *max_index,
+                       size_t *keep, struct mesh_err *err)
+{
+	*keep = 0;
+	/* The header is durable before any record is written, so without a header there are no records. */
+	if (last && (f->n < WAL_HEADER_BYTES || all_zero(f->p, f->n)))
+		return 0;
+	if (f->n < WAL_HEADER_BYTES)
+		return wal_damaged(err, f->name, 0, "cut short");
+
+	int rc = check_header(f, wal_file_version(f->p, f->n), err);
+	if (rc)
+		return rc;
+	rc = wal_segment_measure(f, WAL_HEADER_BYTES, last, batch, keep, err);
+	if (rc)
+		return rc;
+	return take_records(f, *keep, c, max_index, err);
 }
 
 bool wal_tail_is_zero(const uint8_t *p, size_t n, size_t keep)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: file formats of the log (wal_format.c, wal_snapshot.c), for wal.c. Nobody else includes this. */
+/* Role: file formats of the log (wal_format.c, wal_snapshot.c), for wal.c and control/migrate/clear_log.c. */
 #pragma once
 
 #include <endian.h>
@@ -35,7 +35,6 @@ static inline void put64(uint8_t *p, uint64_t v)
 
 /* Layout 1 is not sealed. */
 #define WAL_CLEAR_VERSION 1
-#define WAL_CLEAR_HEADER_BYTES 32
 
 /* Seals records of one segment: its header, the seed of its checksums, the key and nonces. */
 struct wal_sealer {
@@ -54,8 +53,17 @@ void wal_header_resume(struct wal_sealer *s, const uint8_t header[WAL_HEADER_BYT
  */
 void wal_batch_seal(struct wal_sealer *s, const uint8_t *p, size_t n, size_t last, uint32_t batch, size_t at,
                     struct buf *out);
-/* Seals the valid part of a layout 1 segment, header and records. s needs only key and nonce. */
-void wal_segment_seal(struct wal_sealer *s, const uint8_t *p, size_t good, struct buf *out);
+/* Seals one record, whose payload is in clear, for the offset at of its segment. Returns its size in clear. */
+size_t wal_record_seal(struct wal_sealer *s, const uint8_t *rec, uint32_t batch, uint8_t flags, size_t at,
+                       struct buf *out);
+/* Covers the whole header of a segment but the checksum itself. */
+uint32_t wal_header_crc(const uint8_t *p, size_t n);
+/*
+ * Finds the end of the last whole batch in a segment whose header has head bytes. last, batch and keep are as for
+ * wal_segment_decode.
+ */
+int wal_segment_measure(const struct wal_file *f, size_t head, bool last, uint32_t *batch, size_t *keep,
+                        struct mesh_err *err) MESH_MUST_CHECK;
 /* Errors about a file; each fills err and returns its code. */
 int wal_damaged(struct mesh_err *err, const char *name, size_t off, const char *what);
 int wal_other_version(struct mesh_err *err, const struct wal_file *f, uint32_t version);

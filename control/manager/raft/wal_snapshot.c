@@ -3,7 +3,6 @@
 #include "control/manager/raft/wal_impl.h"
 
 #define SNAPSHOT_BYTES_MAX (UINT64_C(1) << 40)
-#define SNAP_CLEAR_HEADER_BYTES 56
 
 static void bind_piece(const struct wal_snap_layout *l, uint64_t i, uint8_t out[WAL_SNAP_HEADER_BYTES + 8])
 {
@@ -106,25 +105,16 @@ static int open_snapshot(const struct wal_file *f, struct wal_snapshot *s, struc
 	return rc;
 }
 
-static int read_clear_snapshot(const struct wal_file *f, struct wal_snapshot *s, struct mesh_err *err)
-{
-	if (seal_key_settled(f->key))
-		return wal_in_clear(err, f);
-	uint64_t conf = get32(f->p + 40), data = get64(f->p + 48), left = f->n - SNAP_CLEAR_HEADER_BYTES;
-	if (conf > left || data != left - conf || raft_conf_decode(&s->conf, f->p + SNAP_CLEAR_HEADER_BYTES, conf))
-		return wal_damaged(err, f->name, 16, "snapshot header");
-	buf_put(&s->data, f->p + SNAP_CLEAR_HEADER_BYTES + conf, data);
-	return 0;
-}
-
 int wal_snapshot_decode(const struct wal_file *f, struct wal_snapshot *s, struct mesh_err *err)
 {
 	const uint8_t *p = f->p;
 	*s = (struct wal_snapshot){ 0 };
-	if (f->n < SNAP_CLEAR_HEADER_BYTES || memcmp(p, WAL_SNAP_MAGIC, 8) != 0)
+	if (f->n < WAL_SNAP_HEADER_BYTES || memcmp(p, WAL_SNAP_MAGIC, 8) != 0)
 		return wal_damaged(err, f->name, 0, "not a snapshot");
 	uint32_t version = get32(p + 8);
-	if (version != WAL_VERSION && version != WAL_CLEAR_VERSION)
+	if (version == WAL_CLEAR_VERSION)
+		return wal_in_clear(err, f);
+	if (version != WAL_VERSION)
 		return wal_other_version(err, f, version);
 	if (get32(p + 12) != crc32c(0, p + 16, f->n - 16))
 		return wal_damaged(err, f->name, 12, "checksum");
@@ -134,7 +124,7 @@ int wal_snapshot_decode(const struct wal_file *f, struct wal_snapshot *s, struct
 	s->term = get64(p + 32);
 	if (!s->index || !s->term)
 		return wal_damaged(err, f->name, 16, "snapshot header");
-	int rc = version == WAL_VERSION ? open_snapshot(f, s, err) : read_clear_snapshot(f, s, err);
+	int rc = open_snapshot(f, s, err);
 	if (rc)
 		buf_fini(&s->data);
 	return rc;

@@ -567,27 +567,6 @@ void cluster_leave(struct meshd *m, bool force, api_done done, void *arg)
 
 /* ---- after a restart ---- */
 
-/* Older releases stored this node's announced address only in the list of managers. */
-static void announce_as_before(struct node_state *st)
-{
-	for (size_t i = 0; i < st->managers.n; i++)
-		if (ID_EQ(st->managers.v[i].node, st->node))
-			str_set(&st->announced, st->managers.v[i].addr);
-	if (!st->announced || !*st->announced) {
-		char text[80];
-		str_set(&st->announced, net_addr_format(st->advertise_addr, MESH_PORT, text, sizeof(text)));
-	}
-}
-
-/* Older releases stored no key. One that cannot be saved serves until the next start. */
-static void make_hello_key(struct meshd *m)
-{
-	struct mesh_err err = { 0 };
-	pair_key_make(&m->st.hello_key);
-	if (state_save(m->opt->state, &m->st, &err))
-		log_warn("cannot save this node's key for paths through NAT reason=\"%s\"", err.msg);
-}
-
 int cluster_start(struct meshd *m, struct mesh_err *err)
 {
 	int rc = m->st.manager ? lost_log_open(m, err) : 0;
@@ -617,10 +596,6 @@ int cluster_resume(struct meshd *m, struct mesh_err *err)
 		rc = net_identity_load(dir, &m->identity, err);
 	if (rc)
 		return mend_way_out(m->opt->state, rc, err);
-	if (!m->st.announced || !*m->st.announced)
-		announce_as_before(&m->st);
-	if (!m->st.hello_key.n)
-		make_hello_key(m);
 	(void)move_choose(m); /* nothing uses the addresses yet */
 	return cluster_start(m, err);
 }

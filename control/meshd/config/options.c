@@ -463,85 +463,33 @@ static int take_environment(struct options *o, struct mesh_err *err)
 	return 0;
 }
 
-struct config {
-	struct options *o;
-	char *verbatim_state; /* the value of state with its quotes and comment */
-};
-
 static int take_line(void *arg, const struct config_line *line, struct mesh_err *err)
 {
-	struct config *c = arg;
+	struct options *o = arg;
 	for (size_t i = 1; i < OPTION_ROWS; i++) {
 		if (!streq(option_rows[i].name, line->name))
 			continue;
-		bool counts = c->o->from[i] == NOBODY || c->o->from[i] == CONFIG;
+		bool counts = o->from[i] == NOBODY || o->from[i] == CONFIG;
 		if (counts && streq(line->name, "state")) {
 			if (!*line->value)
 				return mesh_fail(err, MESH_E_USAGE,
 				                 "state has no value: name a directory, or remove the line");
-			str_set(&c->verbatim_state, line->verbatim);
+			snprintf(o->verbatim_state, sizeof(o->verbatim_state), "%s", line->verbatim);
 		}
-		return take(c->o, i, CONFIG, line->value, err);
+		return take(o, i, CONFIG, line->value, err);
 	}
 	return mesh_fail(err, MESH_E_USAGE, "there is no option '%s' (see meshd --help)", line->name);
-}
-
-/* Does a state directory hold more than a start leaves in it? */
-static bool has_data(const char *dir)
-{
-	static const char *const parts[] = { "swarm", "volumes", "tasks" };
-	bool found = false;
-	for (size_t i = 0; i < ARRAY_SIZE(parts) && !found; i++) {
-		CLEAN_FREE char *path = xasprintf("%s/%s", dir, parts[i]);
-		CLEAN_DIR DIR *d = opendir(path);
-		found = !d && access(path, F_OK) == 0;
-		for (const struct dirent *e; d && !found && (e = readdir(d));)
-			found = e->d_name[0] != '.';
-	}
-	return found;
-}
-
-/*
- * Version 0.1.0 took quotes and a comment as part of the value, so a node that has run with such a line has its data
- * under that name: below the working directory, which is / under systemd, if it begins with a quote.
- */
-static int keep_verbatim_state(struct options *o, const char *verbatim, const char *path, struct mesh_err *err)
-{
-	static char dir[PATH_MAX];
-	if (!verbatim || streq(verbatim, o->state))
-		return 0;
-	snprintf(dir, sizeof(dir), "%s", verbatim);
-	if (!has_data(dir) && *verbatim != '/')
-		snprintf(dir, sizeof(dir), "/%s", verbatim);
-	if (!has_data(dir))
-		return 0;
-	if (has_data(o->state))
-		return mesh_fail(
-			err, MESH_E_USAGE,
-			"%s: state is '%s', but an earlier version read this line as '%s', and both hold a node's "
-			"data: move away the one that is not wanted",
-			path, o->state, dir);
-	log_warn("the state stays where an earlier version put it, which took quotes and comments as part of the name "
-	         "used='%s' configured='%s' mend=drain the node, stop meshd, and move the first to the second",
-	         dir, o->state);
-	o->state = dir;
-	return 0;
 }
 
 static int take_config(struct options *o, struct mesh_err *err)
 {
 	static struct buf text; /* options borrow from it */
 	const char *path = o->from[0] ? o->config : CONFIG_FILE;
-	struct config c = { .o = o };
 	buf_clear(&text);
 	int rc = *path ? fs_read(path, CONFIG_MAX, &text, err) : 0;
 	if (rc)
 		return rc == -ENOENT && !o->from[0] ? 0 : rc;
-	rc = config_file_parse(&text, path, take_line, &c, err);
-	if (!rc)
-		rc = keep_verbatim_state(o, c.verbatim_state, path, err);
-	free(c.verbatim_state);
-	return rc;
+	return config_file_parse(&text, path, take_line, o, err);
 }
 
 bool options_state_is_argument(const struct options *o)

@@ -5,6 +5,8 @@
  */
 #pragma once
 
+#include <limits.h>
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -24,10 +26,11 @@ struct min_free {
 	uint64_t bytes;   /* 0: no disk is ever nearly full */
 };
 struct options {
-	const char *config;      /* path of the configuration file; "": none */
-	const char *name;        /* prefix of kernel-visible names and cgroups */
-	const char *state, *run; /* persistent; removed at reboot */
-	const char *socket;      /* path of the API socket */
+	const char *config;            /* path of the configuration file; "": none */
+	const char *name;              /* prefix of kernel-visible names and cgroups */
+	const char *state, *run;       /* persistent; removed at reboot */
+	char verbatim_state[PATH_MAX]; /* state as the configuration has it, with quotes and comment; may be empty */
+	const char *socket;            /* path of the API socket */
 	enum engine_socket_mode engine_socket;
 	const char *hostname;
 	const char *advertise_addr; /* NULL: the address of the default route's link */

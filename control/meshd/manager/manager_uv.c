@@ -313,8 +313,6 @@ int manager_open(struct meshd *m, bool bootstrap, struct manager **out, struct m
 	if (!rc)
 		rc = raft_node_open(m->loop, &c, bootstrap, &mgr->raft, err);
 	if (!rc)
-		rc = seal_key_settle(mgr->key, keys, err);
-	if (!rc)
 		rc = net_listen(m->loop, m->identity, m->st.listen_addr, agents_accept, mgr, &mgr->listener, err);
 	if (rc) {
 		*out = NULL;

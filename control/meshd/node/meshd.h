@@ -78,5 +78,4 @@ struct meshd {
 	bool machine_leaves;             /* the machine shuts down: managers place this node's tasks elsewhere */
 };
 
-#define MESH_PORT 2377
 #define MESH_VXLAN_PORT 4789

@@ -10,6 +10,8 @@
 #include "control/model/objects/node.h"
 #include "control/model/wire/wire.h"
 
+#define MESH_PORT 2377
+
 /* It is in identity/, so that an earlier version which leaves the swarm removes it too. */
 #define STATE_SWARM_COPY "identity/swarm.copy"
 /* All files of the swarm; NULL ends it. In this order they can be removed, and that be interrupted. */

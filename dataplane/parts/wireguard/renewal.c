@@ -73,7 +73,7 @@ void wireguard_keys_read(const struct wire *w, struct dp_keys *out)
 	if (kern_link_get(w->k, w->wireguard_name[0], &link) || wg_open(&l, NULL))
 		return;
 
-	(void)read_note(w->k, link.ifindex, &r); /* an earlier release wrote none */
+	(void)read_note(w->k, link.ifindex, &r); /* A device that was just made has none. */
 	int rc = wg_read(l, link.ifindex, &now[0]);
 	if (!rc && r.at.step != REKEY_REST && !kern_link_get(w->k, w->wireguard_name[1], &link))
 		rc = wg_read(l, link.ifindex, &now[1]);
@@ -84,7 +84,7 @@ void wireguard_keys_read(const struct wire *w, struct dp_keys *out)
 	nfnl_close(l);
 }
 
-/* A key of an earlier release has no age: it is as if made now. */
+/* The key of a device without a note counts as made now. */
 void renewal_adopt(struct wireguard_part *self)
 {
 	struct node *node = self->node;

@@ -8,6 +8,7 @@
 #include "control/agent/standalone/networks.h"
 #include "control/agent/standalone/stored.h"
 #include "control/agent/task/assign.h"
+#include "control/migrate/disk.h"
 
 #define WIDE "wwwwwwwwwwwwwwwwwwwwwwwww"
 #define OTHER "ooooooooooooooooooooooooo"
@@ -53,6 +54,7 @@ static void restart_agent(struct fix *f)
 {
 	close_agent(f);
 	open_agent(f);
+	migrate_containers(f->a);
 	UNTIL(f, f->adopted);
 }
 

@@ -14,6 +14,7 @@
 #include "base/os/fs.h"
 #include "base/core/mem.h"
 #include "control/agent/volume/binds.h"
+#include "control/migrate/disk.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
 
@@ -167,6 +168,7 @@ static bool is_taken_for_made(int seconds)
 	const struct timespec noted = { st.stx_btime.tv_sec - seconds, st.stx_btime.tv_nsec };
 	assert_int_equal(utimensat(AT_FDCWD, link, (struct timespec[]){ noted, noted }, AT_SYMLINK_NOFOLLOW), 0);
 
+	assert_int_equal(migrate_disk(dir, NULL), 0);
 	assert_true(binds_list(dir, &list) && list.data.n == 1);
 	bool made = list.data.v[0].made;
 	assert_int_equal(binds_made(dir, source), made);

@@ -94,9 +94,6 @@ static void test_unlock_key(void **state)
 	assert_int_equal(seal_key_load(dir, &second, &back, &err), MESH_E_UNAUTHORIZED);
 	assert_int_equal(seal_key_load(dir, &first, &back, &err), 0);
 	assert_true(seal_open(back, "", 0, box, sizeof(box), &p));
-	/* It stays locked when the file is written for another reason. */
-	assert_int_equal(seal_key_settle(back, dir, &err), 0);
-	assert_int_equal(seal_key_load(dir, &none, &k, &err), MESH_E_LOCKED);
 	assert_int_equal(seal_key_lock(back, dir, &second, &kept, &err), 0);
 	buf_clear(&b);
 	assert_int_equal(fs_read(path, 4096, &b, &err), 0);
@@ -132,8 +129,6 @@ static void test_key_file(void **state)
 	assert_int_equal(seal_key_make(dir, &k, &err), 0);
 	assert_int_equal(stat(path, &st), 0);
 	assert_int_equal(st.st_mode & 07777, 0600);
-	assert_false(seal_key_settled(k));
-	assert_int_equal(seal_key_settle(k, dir, &err), 0);
 	assert_int_equal(seal_key_load(dir, &none, &back, &err), 0);
 	assert_true(seal_key_settled(back));
 	assert_memory_equal(seal_key_id(k), seal_key_id(back), SEAL_ID_BYTES);

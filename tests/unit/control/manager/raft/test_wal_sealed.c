@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * The log on disk is sealed: nothing in clear, and nothing altered, moved or under another key is read. Clear logs of
- * earlier versions.
- */
+/* The log on disk is sealed: nothing in clear, and nothing altered, moved or under another key is read. */
 #include "tests/support/wal_files.h"
 
 /* ---- sealed ---- */
@@ -183,135 +180,11 @@ static void test_snapshot_in_pieces(void **state)
 	buf_fini(&s.data);
 }
 
-/* ---- logs of earlier versions ---- */
-
-static void clear_log(struct fix *f, struct buf *one, struct buf *two)
-{
-	(void)f;
-	clear_header(one, CLUSTER, 1, 0);
-	clear_record(one, 0, WAL_STATE, 0, 3, 9, 1, false, NULL, 0);
-	clear_record(one, 0, WAL_ENTRY, RAFT_COMMAND, 1, 1, 1, true, "clear one", 9);
-	clear_record(one, 0, WAL_ENTRY, RAFT_COMMAND, 1, 2, 2, true, "clear two", 9);
-	clear_header(two, CLUSTER, 2, 2);
-	clear_record(two, 0, WAL_STATE, 0, 4, 7, 3, false, NULL, 0);
-	clear_record(two, 0, WAL_ENTRY, RAFT_COMMAND, 4, 3, 3, true, "clear three", 11);
-	clear_record(two, 0, WAL_ENTRY, RAFT_COMMAND, 4, 4, 4, true, "clear four", 10);
-}
-
-static void spit_log(struct fix *f, const struct buf *one, const struct buf *two, size_t n)
-{
-	char name[128];
-	file_name(f, 1, name);
-	spit(name, one->data, one->len);
-	file_name(f, 2, name);
-	spit(name, two->data, n);
-}
-
-static void assert_no_clear(struct fix *f)
-{
-	char name[256];
-	DIR *d = opendir(f->dir);
-	for (struct dirent *e; (e = readdir(d));) {
-		if (e->d_name[0] == '.')
-			continue;
-		snprintf(name, sizeof(name), "%s/%s", f->dir, e->d_name);
-		struct buf b = slurp(name);
-		assert_null(b.len ? memmem(b.data, b.len, "clear", 5) : NULL);
-		buf_fini(&b);
-	}
-	closedir(d);
-}
-
-/*
- * An unsealed log whose last segment ends anywhere: all entries that the earlier version would read are there, sealed,
- * and writing continues.
- */
-static void test_clear_log_is_sealed(void **state)
-{
-	struct fix *f = *state;
-	struct buf one = { 0 }, two = { 0 };
-	clear_log(f, &one, &two);
-	size_t third = WAL_CLEAR_HEADER_BYTES + 2 * WAL_RECORD_BYTES + 16;
-	for (size_t n = 0; n <= two.len; n += n + 8 < two.len ? 8 : 1) {
-		spit_log(f, &one, &two, n);
-		for (int again = 0; again < 2; again++) {
-			reopen(f);
-			assert_string_equal(text_of(&f->c),
-			                    n == two.len ? "1.1:clear one 2.1:clear two 3.4:clear three 4.4:clear four"
-			                    : n >= third ? "1.1:clear one 2.1:clear two 3.4:clear three"
-			                                 : "1.1:clear one 2.1:clear two");
-			assert_int_equal(f->c.term, n >= third ? 4 : 3);
-			assert_int_equal(f->c.vote, n >= third ? 7 : 9);
-			assert_no_clear(f);
-		}
-		uint64_t next = f->c.entries.len + 1;
-		put(f, next, 4, "more");
-		state_put(f, 5, 1);
-		reopen(f);
-		assert_int_equal(f->c.entries.len, next);
-		assert_int_equal(f->c.term, 5);
-		shut(f);
-	}
-	buf_fini(&one);
-	buf_fini(&two);
-}
-
-/* A crash or a full disk between two files: the next start continues there. */
-static void test_sealing_is_interrupted(void **state)
-{
-	struct fix *f = *state;
-	struct buf one = { 0 }, two = { 0 }, snap = { 0 };
-	char name[128];
-	clear_log(f, &one, &two);
-	struct wal_snapshot s = snap_of(2, 1, "clear state");
-	clear_snapshot(&snap, &s, CLUSTER);
-	snprintf(name, sizeof(name), "%s/snap-%016x.snap", f->dir, 2);
-	spit_log(f, &one, &two, two.len);
-	spit(name, snap.data, snap.len);
-	int64_t space = 0;
-	for (int rc = -1; rc; space += 24) {
-		struct mesh_err err = { 0 };
-		wal_test_space = space;
-		rc = try_open(f, &err);
-		wal_test_space = -1;
-		if (rc)
-			assert_int_equal(rc, -ENOSPC);
-		assert_int_equal(count_files(f, ".tmp"), 0);
-		assert_true(space < 2000);
-	}
-	assert_no_clear(f);
-	assert_string_equal(buf_str(&f->c.snap.data), "clear state");
-	assert_string_equal(text_of(&f->c), "3.4:clear three 4.4:clear four");
-	buf_fini(&one);
-	buf_fini(&two);
-	buf_fini(&snap);
-	buf_fini(&s.data);
-}
-
-/* When all files are sealed, an unsealed file is refused, even with correct checksums. */
-static void test_clear_among_sealed(void **state)
-{
-	struct fix *f = *state;
-	struct buf one = { 0 }, two = { 0 };
-	struct mesh_err err = { 0 };
-	clear_log(f, &one, &two);
-	spit_log(f, &one, &two, two.len);
-	reopen(f);
-	assert_int_equal(seal_key_settle(f->key, f->dir, &err), 0);
-	reopen(f);
-	shut(f);
-	spit_log(f, &one, &two, two.len);
-	assert_refused(f, "in clear");
-	buf_fini(&one);
-	buf_fini(&two);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		T(test_nothing_in_clear),    T(test_altered_records),        T(test_moved_records),
-		T(test_another_key),         T(test_rewritten_tail),         T(test_snapshot_in_pieces),
-		T(test_clear_log_is_sealed), T(test_sealing_is_interrupted), T(test_clear_among_sealed),
+		T(test_nothing_in_clear), T(test_altered_records), T(test_moved_records),
+		T(test_another_key),      T(test_rewritten_tail),  T(test_snapshot_in_pieces),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,6 +8,7 @@
 #include "base/os/fs.h"
 #include "base/core/mem.h"
 #include "control/meshd/config/options.h"
+#include "control/migrate/disk.h"
 #include "tests/support/test.h"
 
 static char path[] = "/tmp/test_options.XXXXXX";
@@ -198,15 +199,16 @@ static void a_node_keeps_the_state_that_it_ran_with(void **state)
 		CLEAN_FREE char *odd = xasprintf("%s%s%s", around[i][0], meant, around[i][1]);
 		CLEAN_FREE char *line = xasprintf("state = %s \r\n", odd);
 		put_file(odd, "format"); /* an empty node */
-		assert_int_equal(parse(line, NULL, NULL), 0);
+		assert_int_equal(parse(line, NULL, NULL) || migrate_state_name(&o, &err), 0);
 		assert_string_equal(o.state, meant);
 		put_file(odd, "swarm");
-		assert_int_equal(parse(line, NULL, NULL), 0);
+		assert_int_equal(parse(line, NULL, NULL) || migrate_state_name(&o, &err), 0);
 		assert_string_equal(o.state, odd);
-		assert_int_equal(parse(line, "--state", "/other"), 0);
+		assert_int_equal(parse(line, "--state", "/other") || migrate_state_name(&o, &err), 0);
 		assert_string_equal(o.state, "/other");
 		put_file(meant, "swarm");
-		assert_int_equal(parse(line, NULL, NULL), MESH_E_USAGE);
+		assert_int_equal(parse(line, NULL, NULL), 0);
+		assert_int_equal(migrate_state_name(&o, &err), MESH_E_USAGE);
 		assert_non_null(strstr(err.msg, "both hold a node's data"));
 	}
 	assert_int_equal(chdir(was), 0);

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/agent/standalone/upgrade.h"
-
+/*
+ * In earlier versions, a standalone container that was created on networks of the cluster was a task of the managers,
+ * and had its networks of the node as leases.
+ */
 #include "control/agent/core/record.h"
 #include "control/agent/standalone/addresses.h"
 #include "control/agent/standalone/leases.h"
 #include "control/agent/task/table.h"
+#include "control/migrate/disk.h"
 
 /*
  * A container that runs keeps its addresses until it stops: its task at the managers becomes the task of its leases. Any other gets
@@ -61,7 +64,7 @@ static void take_into_spec(struct atask *t, const struct md_task *lease)
 	atask_save(t);
 }
 
-void standalone_upgrade(struct agent *a)
+void migrate_containers(struct agent *a)
 {
 	MAP_FOREACH(&a->tasks, e) {
 		struct atask *t = e->value;
@@ -71,11 +74,11 @@ void standalone_upgrade(struct agent *a)
 	for (size_t i = 0; i < a->leases.len;) {
 		const struct md_task *lease = lease_task(a->leases.data[i]);
 		struct atask *t = agent_task_of(a, lease->spec.attachment->container_id, NULL);
-		if (t && lease->spec.attachment->local)
-			take_into_spec(t, lease);
-		if (!t || lease->spec.attachment->local)
-			lease_delete(a->leases.data[i]);
-		else
+		if (!t || !lease->spec.attachment->local) {
 			i++;
+			continue;
+		}
+		take_into_spec(t, lease);
+		lease_delete(a->leases.data[i]);
 	}
 }
