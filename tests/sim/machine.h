@@ -75,6 +75,7 @@ static struct machine {
 	struct node_state st;
 	struct net_identity id;
 	int64_t skew;
+	unsigned level;    /* If it is not 0, its daemon says that it has this one. */
 	bool clone;        /* it has the identity of another machine */
 	struct map boxes;  /* task id -> struct box */
 	struct map routes; /* endpoint -> enum dp_backend_state + 1 */
@@ -375,6 +376,8 @@ void network_start(struct network *n)
 void network_describe(struct network *n, struct md_node_description *d)
 {
 	NODE_PARTS_CALL(n->env.parts, describe, d);
+	if (n->mc->level)
+		d->level = n->mc->level;
 }
 
 enum cause network_driver_cause(const struct network *n)

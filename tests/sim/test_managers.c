@@ -520,7 +520,7 @@ static void test_nodes_are_behind_until_a_write_has_had_its_effect(void **state)
 	}
 }
 
-/* ---- the store of an earlier version ---- */
+/* ---- earlier versions ---- */
 
 static struct {
 	unsigned open, answered;
@@ -593,6 +593,38 @@ static void test_a_new_leader_converts_the_store_first(void **)
 	}
 }
 
+static void restart_with_level(struct machine *mc, unsigned level)
+{
+	machine_off(mc, false);
+	run_until(sim.now + 100 * MS);
+	mc->level = level;
+	machine_on(mc);
+}
+
+/* The node is sent back to the leader each time, so its reason never changes. */
+static void test_a_node_that_is_too_old_is_refused_and_not_given_up(void **)
+{
+	for (uint64_t seed = 2; seed <= 4; seed++) {
+		cluster_begin(seed);
+		settle(FORM_MAX);
+		struct machine *mc = follower(leader());
+		restart_with_level(mc, STORE_LEVEL_OLDEST - 1);
+		run_until(sim.now + 5 * SEC);
+		for (int64_t end = sim.now + 40 * SEC; sim.now < end; run_until(sim.now + 100 * MS)) {
+			const struct md_node *n = store_get(truth.s, STORE_NODE, mc->id.peer.node.s);
+			assert_int_equal(n->status.state, MD_NODE_DISCONNECTED);
+			assert_non_null(strstr(n->status.message, "upgrade that node to 0.5.0 first"));
+			assert_non_null(strstr(mc->d->m.error, "upgrade that node to 0.5.0 first"));
+			assert_true(streq(session_addr(mc->d->m.session), leader()->st.announced));
+		}
+
+		restart_with_level(mc, 0);
+		settle(CALM_MAX);
+		check_stores();
+		cluster_end();
+	}
+}
+
 static void test_same_seed_same_trace(void **state)
 {
 	(void)state;
@@ -614,6 +646,7 @@ int main(void)
 		cmocka_unit_test(test_ticks_have_their_effect),
 		cmocka_unit_test(test_nodes_are_behind_until_a_write_has_had_its_effect),
 		cmocka_unit_test(test_a_new_leader_converts_the_store_first),
+		cmocka_unit_test(test_a_node_that_is_too_old_is_refused_and_not_given_up),
 		cmocka_unit_test(test_same_seed_same_trace),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
