@@ -40,29 +40,6 @@ static int print_settings(struct cli *c, struct mesh_err *err)
 	return 0;
 }
 
-/* A leader before 0.3.1 tries only the whole password, which does not open a repository made with the cut password. */
-static int check_managers(struct cli *c, struct mesh_err *err)
-{
-	JSON_CLEAN nodes = NULL;
-
-	if (api_get(c, &nodes, err, "/nodes"))
-		return err->code;
-
-	EACH(n, nodes) {
-		const char *version = js(n, "Description.Engine.EngineVersion");
-		if (jo(n, "ManagerStatus") && strverscmp(version, "0.3.1") < 0)
-			return mesh_fail(
-				err, MESH_E_INVALID,
-				"%.100s: the password has a $NAME that meshd 0.3.0 left out, and manager %.64s "
-				"is older than 0.3.1, so its backups could fail. Upgrade all managers first, or "
-				"leave out --env-file to keep the stored credentials. Only for a new "
-				"repository, put the password between single quotes",
-				flag_str(c, "env-file"), js(n, "Description.Hostname"));
-	}
-
-	return 0;
-}
-
 static int read_settings(struct cli *c, json_t *body, struct mesh_err *err)
 {
 	static const struct {
@@ -82,8 +59,6 @@ static int read_settings(struct cli *c, json_t *body, struct mesh_err *err)
 		return mesh_fail(err, MESH_E_USAGE, "--keep must be at least 1");
 
 	if (flag_given(c, "env-file") && restic_read_env(flag_str(c, "env-file"), &env, err))
-		return err->code;
-	if (restic_has_cut_password(env) && check_managers(c, err))
 		return err->code;
 
 	for (size_t i = 0; i < ARRAY_SIZE(texts); i++)

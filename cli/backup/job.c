@@ -608,7 +608,7 @@ static void find_reusable(struct run *r)
 	CLEAN_VEC struct saved_list files = { 0 };
 
 	catalog_states(&r->catalog, r->cluster, &states);
-	if (!jb(r->job, "Reuses") || !states.len || states.data[0]->damaged)
+	if (!states.len || states.data[0]->damaged)
 		return;
 
 	catalog_contents(&r->catalog, states.data[0], &files);

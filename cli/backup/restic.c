@@ -128,11 +128,6 @@ int restic_read_env(const char *path, json_t **out, struct mesh_err *err)
 	return 0;
 }
 
-bool restic_has_cut_password(const json_t *env)
-{
-	return variable_get(env, CUT_PASSWORD);
-}
-
 /*
  * The command leaves out a URL, which may contain a login, because all users of the cluster see this text.
  * It runs chown because a key that root writes is readable only by root.

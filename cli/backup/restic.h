@@ -50,8 +50,6 @@ struct restic_stream {
 
 /* Reads a file of credentials, and prints its warnings. *out is an array for struct restic. */
 int restic_read_env(const char *path, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
-/* Does version 0.3.0 read another password from the file of these variables? */
-bool restic_has_cut_password(const json_t *env);
 /* Returns a warning if the password of an opened repository is short, and NULL otherwise. The caller frees the text. */
 char *restic_password_warning(const struct restic *r);
 void restic_print_warning(const struct restic *r);

@@ -112,11 +112,7 @@ int restore_make_cluster(struct restore *r, struct mesh_err *err)
 	restore_load_images(r);
 
 	const struct http_request req = { .method = "POST", .path = url, .headers = CATALOG_PASSPHRASE };
-	int rc = restore_send_file(r, r->state, req, NULL, err);
-	if (rc == MESH_E_NOT_FOUND && flag_bool(r->c, "drill"))
-		return mesh_fail(err, MESH_E_UNSUPPORTED,
-		                 "this machine runs a meshd that is too old for --drill: upgrade it");
-	return rc;
+	return restore_send_file(r, r->state, req, NULL, err);
 }
 
 void restore_print_join(struct cli *c)

@@ -168,7 +168,7 @@ static bool is_in_written_folder(const struct restore *r, const struct saved *s,
 	return false;
 }
 
-/* A node of version 0.4.0 does not say which files it has at a folder's path. */
+/* A node looks at a limited number of paths, so it may not have said which files it has at a folder's path. */
 static bool may_replace(const struct restore *r, const struct saved *s, const json_t *target)
 {
 	if (replaces_files(target) || is_in_written_folder(r, s, target))
@@ -253,7 +253,7 @@ static bool is_one_of_several(const struct saved *s)
 	return strchr(s->path, '@');
 }
 
-/* The label says which saved copy the node has, also to managers that store no restore. */
+/* The label says which saved copy the node has. */
 static int label_node(struct cli *c, const struct saved *s, const json_t *target, struct mesh_err *err)
 {
 	CLEAN_FREE char *label = xasprintf(RESTORE_LABEL ".%s", js(target, "Volume"));
@@ -282,7 +282,7 @@ static json_t *describe_arrival(const struct restore *r, const struct saved *s, 
 	return v;
 }
 
-/* Managers before level 22 store no restore. It takes volumes and kept, of which the latter may be NULL. */
+/* It takes volumes and kept, of which the latter may be NULL. */
 static int report(const struct restore *r, json_t *volumes, json_t *kept, struct mesh_err *err)
 {
 	JSON_CLEAN body =
@@ -290,7 +290,7 @@ static int report(const struct restore *r, json_t *volumes, json_t *kept, struct
 	struct mesh_err why = { 0 };
 
 	int rc = api_post(r->c, body, NULL, &why, RESTORING_PATH);
-	if (!rc || rc == MESH_E_NOT_FOUND || rc == MESH_E_UNSUPPORTED)
+	if (!rc)
 		return 0;
 	return mesh_fail(err, rc, "the cluster has not stored the state of the restore: %s", why.msg);
 }

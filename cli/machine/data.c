@@ -11,18 +11,6 @@
 #define FAILURES_MAX 3
 #define QUIET_LOOKS 3 /* the next move of a drain begins a moment after the last one has ended */
 
-/* A daemon of an earlier release only lists its volumes. */
-static json_t *data_of_usage(const json_t *usage)
-{
-	json_t *data = json_array();
-
-	EACH(v, jo(usage, "Volumes"))
-		if (ji(v, "UsageData.Size"))
-			json_array_append_new(data, json_pack("{s:s,s:s,s:I}", "Type", "volume", "Name", js(v, "Name"),
-			                                      "Size", (json_int_t)ji(v, "UsageData.Size")));
-	return data;
-}
-
 void data_look(struct machine *m)
 {
 	struct cli there = { 0 };
@@ -31,13 +19,9 @@ void data_look(struct machine *m)
 
 	json_decref(TAKE(m->info));
 	json_decref(TAKE(m->data));
-	if (!remote_api(&m->at, &there, &ignored) && !api_get(&there, &m->info, &ignored, "/info")) {
-		int rc = api_get(&there, &answer, &ignored, "/_mesh/node/data");
-		if (!rc)
-			m->data = json_incref(jo(answer, "Data"));
-		else if (rc == MESH_E_NOT_FOUND && !api_get(&there, &answer, &ignored, "/system/df"))
-			m->data = data_of_usage(answer);
-	}
+	bool answers = !remote_api(&m->at, &there, &ignored) && !api_get(&there, &m->info, &ignored, "/info");
+	if (answers && !api_get(&there, &answer, &ignored, "/_mesh/node/data"))
+		m->data = json_incref(jo(answer, "Data"));
 	remote_api_fini(&there);
 }
 
@@ -151,8 +135,6 @@ int data_await_moves(struct cluster *cl, struct machine *m, bool force, struct m
 			quiet = 0; /* A new leader may not have begun the next move yet. */
 			continue;
 		}
-		if (rc == MESH_E_NOT_FOUND) /* managers of earlier releases move nothing */
-			return 0;
 		const json_t *move = rc ? NULL : open_move(moves, m->node);
 		if (move)
 			rc = follow(m, move, err);

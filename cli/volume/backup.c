@@ -309,8 +309,6 @@ static int restore_part(struct cli *c, struct part *p, int in, struct mesh_err *
 	smap_clear(&p->headers);
 	if (put(c, (struct http_request){ .path = url, .answer = &p->headers }, in, &answer, err))
 		return err->code;
-	if (*p->folder && !*header_get(&p->headers, "X-Mesh-Folder"))
-		return part_refuse_old_daemon("--folder", err);
 	if (in >= 0)
 		print_restored(p, answer);
 	return 0;

@@ -23,12 +23,6 @@ char *part_url(const struct part *p, const char *verb, const char *query)
 	return xasprintf("/_mesh/volumes/%s/%s?node=%s&folder=%s&%s", name, verb, node, folder, query);
 }
 
-int part_refuse_old_daemon(const char *flag, struct mesh_err *err)
-{
-	return mesh_fail(err, MESH_E_UNSUPPORTED, "the volume's node runs a meshd that is too old for %s: upgrade it",
-	                 flag);
-}
-
 struct part *parts_add(struct parts *l, const char *volume, const char *node, const char *folder)
 {
 	struct part *p = LIST_ADD(l);

@@ -28,7 +28,6 @@ struct parts {
 const char *header_get(const struct str_map *headers, const char *key); /* "": there is none */
 /* verb: "backup" or "restore". The caller frees it. */
 char *part_url(const struct part *p, const char *verb, const char *query);
-int part_refuse_old_daemon(const char *flag, struct mesh_err *err) MESH_MUST_CHECK;
 
 /* The result is valid until the next part is added. */
 struct part *parts_add(struct parts *l, const char *volume, const char *node, const char *folder);

@@ -14,7 +14,7 @@ static int begin(struct cli *c, struct part *p, const struct snapshot_options *h
 	int rc = api_stream(c, &(struct http_request){ .method = "GET", .path = url, .answer = &p->headers }, err);
 
 	p->http = TAKE(c->http);
-	return !rc && steps && !*header_get(&p->headers, "X-Mesh-Backup") ? part_refuse_old_daemon("--stack", err) : rc;
+	return rc;
 }
 
 int snapshot_one(struct cli *c, struct part *p, const struct snapshot_options *how, struct mesh_err *err)

@@ -150,7 +150,7 @@ static void note_member(struct choice *x, const json_t *volume, const char *stac
 		strs_add_once(&x->left->members, text);
 }
 
-/* The managers also know the stacks that were removed, from level 22 on. */
+/* The managers also know the stacks that were removed. */
 static void note_stacks(struct choice *x, const json_t *volume, const json_t *copy)
 {
 	EACH(stack, jo(volume, "Stacks"))
@@ -186,8 +186,8 @@ static void add_copy(struct choice *x, const json_t *volume, const json_t *copy)
 	note_stacks(x, volume, copy);
 	if (*js(volume, "Path") && !jb(copy, "Listed") && streq(state, "ready")) {
 		lack(x, name, is_used(x, name, copy),
-		     xasprintf("folder %s of node %s is left out: the node does not list it, and may need an upgrade.",
-		               js(volume, "Path"), js(copy, "Hostname")));
+		     xasprintf("folder %s of node %s is left out: the node does not list it.", js(volume, "Path"),
+		               js(copy, "Hostname")));
 		return;
 	}
 	if (!missing && streq(state, "ready")) {
@@ -267,7 +267,7 @@ static void warn_of_bind(struct choice *x, const json_t *service, const char *so
 	bool is_listed = list_find(x->volumes, "Name", volume);
 	strs_add_once(&x->left->paths, source);
 	warn(x, xasprintf("bind mount %s of service %s is left out: %s.", source, name,
-	                  is_listed ? "it is on a share, or its node needs an upgrade"
+	                  is_listed ? "it is on a share, or its node does not list it"
 	                            : "no task has used it, so it is not known which node has it"));
 }
 

@@ -8,3 +8,7 @@
 constexpr size_t MIGRATE_OBJECTS_MAX = 200;
 
 void migrate_level(struct store_tx *tx);
+void migrate_generations(struct store_tx *tx);
+void migrate_moves(struct store_tx *tx);
+void migrate_folders(struct store_tx *tx);
+void migrate_restore(struct store_tx *tx);

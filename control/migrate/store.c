@@ -6,6 +6,10 @@
 
 static void (*const conversions[])(struct store_tx *tx) = {
 	migrate_level,
+	migrate_generations,
+	migrate_moves,
+	migrate_folders,
+	migrate_restore,
 };
 
 bool migrate_store(struct store_tx *tx)

@@ -12,7 +12,7 @@ static void create(const struct md_pool_spec *spec)
 	struct world w;
 	struct mesh_err err = { 0 };
 	world_open(&w, 1);
-	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = MD_POOLS_LEVEL);
+	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = store_level_known);
 	struct store_tx *tx = store_tx_new(w.s, w.now);
 	int rc = pool_create(tx, "0123456789012345678901234", spec, &err);
 	assert(rc ? err.msg[0] : spec->min <= spec->max && !strpbrk(spec->driver, "/. "));

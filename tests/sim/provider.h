@@ -175,7 +175,8 @@ static void read_disk(const struct server *s, struct wire_volumes *out)
 	if (s->has_data)
 		*LIST_ADD(&out->volumes) =
 			(struct wire_volume){ xasprintf("data%s", s->id), .size = 1, .created_at = 1 };
-	out->standalone = xstrdup(s->has_container ? "by-hand" : NULL);
+	if (s->has_container)
+		*LIST_ADD(&out->data) = (struct wire_data){ WIRE_CONTAINER, xstrdup("by-hand") };
 	if (s->has_files)
 		*LIST_ADD(&out->data) = (struct wire_data){ WIRE_BIND, xstrdup("/srv"), .service = xstrdup("gone") };
 	if (s->has_image)

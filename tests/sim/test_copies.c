@@ -268,7 +268,6 @@ int main(void)
 		cmocka_unit_test(no_write_is_given_up_for_a_reboot_or_without_a_task),
 		cmocka_unit_test(a_standby_follows_moves_and_waits_for_the_user),
 		cmocka_unit_test(a_disk_that_was_set_back_overwrites_no_standby),
-		cmocka_unit_test(an_older_node_keeps_a_standby_without_stamps),
 		cmocka_unit_test_teardown(random_walks, name_the_seed),
 		cmocka_unit_test_teardown(walks_that_found_faults, name_the_seed),
 	};

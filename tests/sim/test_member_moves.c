@@ -17,10 +17,6 @@ static void two_drains_take_turns_and_the_primary_last(void **state)
 	struct moves x;
 	(void)state;
 	moves_open(&x, 1);
-	WORLD_EDIT(&x.w, STORE_CLUSTER, store_cluster(x.w.s)->meta.id, struct md_cluster, c,
-	           c->level = MD_MEMBERS_LEVEL);
-	for (int k = 0; k < NODES; k++)
-		EDIT_NODE(&x, k, n->description.level = MD_MEMBERS_LEVEL);
 	moves_spread(&x);
 	world_add_service(&x.w, "db", 2, database);
 	run_s(&x, 2);

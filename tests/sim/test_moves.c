@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Moves of volumes, by request and by a drain. After every step no task has lost a write (tests/support/move_world.h). */
 #include "control/features/volumes/feature.h"
+#include "tests/support/migrate_world.h"
 #include "tests/support/move_world.h"
 
 #define GB (1LL << 30)
@@ -57,6 +58,22 @@ static void a_task_that_writes_much_moves_too(void **state)
 	moves_close(&x);
 }
 
+static void an_upgrade_cancels_a_pass_without_a_generation(void **state)
+{
+	struct moves x;
+	(void)state;
+	with_database(&x);
+	assert_int_equal(request(&x, "data", 1, NULL), 0);
+	run_until(&x, MD_MOVE_FINISHING);
+	WORLD_EDIT(&x.w, STORE_MOVE, last_move(&x)->meta.id, struct md_move, m, m->generation = 0);
+
+	world_upgrade(&x.w);
+	run_s(&x, 5);
+	assert_int_equal(last_move(&x)->state, MD_MOVE_CANCELLED);
+	assert_that(&x, runs_on(&x, "db", 1) == 0 && data_on(&x, "data") == 0 && !marked_tasks(&x));
+	moves_close(&x);
+}
+
 static void what_belongs_together_moves_together(void **state)
 {
 	struct moves x;
@@ -108,8 +125,6 @@ static void requests_that_cannot_work_are_refused(void **state)
 	assert_refused(&x, "data", 2, "node n2 has a volume data with other data");
 	EDIT_NODE(&x, 3, n->description.disk_free = 900000000);
 	assert_refused(&x, "data", 3, "it needs 1000 MB, and the disk of node n3 has room for 900 MB");
-	EDIT_NODE(&x, 3, n->description.level = MD_STAMPS_LEVEL - 1);
-	assert_refused(&x, "data", 3, "node n3 runs a version that cannot check copies");
 	EDIT_NODE(&x, 3, n->spec.availability = MD_AVAIL_DRAIN);
 	assert_refused(&x, "data", 3, "its availability is drain");
 	EDIT_NODE(&x, 0, n->status.state = MD_NODE_DOWN);
@@ -375,7 +390,7 @@ static void a_drain_respects_room_and_waits_for_it(void **state)
 	moves_spread(&x);
 	EDIT_NODE(&x, 1, n->description.disk_free = 1000);
 	EDIT_NODE(&x, 2, n->description.resources.memory_bytes = 4 * GB);
-	EDIT_NODE(&x, 3, n->description.level = MD_STAMPS_LEVEL - 1);
+	EDIT_NODE(&x, 3, n->spec.availability = MD_AVAIL_PAUSE);
 	EDIT_NODE(&x, 0, n->spec.availability = MD_AVAIL_DRAIN);
 	run_s(&x, 30);
 	assert_that(&x, runs_on(&x, "db", 1) + runs_on(&x, "cache", 1) == 2 + 0 && store_count(x.w.s, STORE_MOVE) == 1);
@@ -576,6 +591,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_task_stops_only_for_the_last_pass),
 		cmocka_unit_test(a_task_that_writes_much_moves_too),
+		cmocka_unit_test(an_upgrade_cancels_a_pass_without_a_generation),
 		cmocka_unit_test(what_belongs_together_moves_together),
 		cmocka_unit_test(a_volume_that_is_added_meanwhile_goes_along),
 		cmocka_unit_test(requests_that_cannot_work_are_refused),

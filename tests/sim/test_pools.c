@@ -482,16 +482,6 @@ STORY(an_evicted_machine_is_replaced_first)
 	MUST(!paid(NULL));
 }
 
-STORY(a_manager_without_pools_prevents_them)
-{
-	struct mesh_err err = { 0 };
-	WORLD_EDIT(&cloud.w, STORE_CLUSTER, store_cluster(cloud.w.s)->meta.id, struct md_cluster, c,
-	           c->level = MD_POOLS_LEVEL - 1);
-	struct store_tx *tx = store_tx_new(cloud.w.s, cloud.w.now);
-	MUST(pool_create(tx, "x", &(struct md_pool_spec){ 0 }, &err) && strstr(err.msg, "upgrade all managers"));
-	store_tx_free(tx);
-}
-
 /* ---- random schedules ---- */
 
 static const char *const services[] = { "a", "b", "c" };
@@ -663,7 +653,6 @@ int main(void)
 		TEST(the_disk_counts_and_not_the_records),
 		TEST(a_promotion_ends_a_drain),
 		TEST(an_evicted_machine_is_replaced_first),
-		TEST(a_manager_without_pools_prevents_them),
 		TEST(at_random),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

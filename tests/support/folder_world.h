@@ -8,7 +8,6 @@
 #include "control/features/volumes/copies/copies.h"
 #include "control/features/volumes/feature.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
-#include "control/model/objects/levels.h"
 #include "control/model/volumes/volumes.h"
 
 /* ---- specs ---- */
@@ -34,14 +33,6 @@ static inline void saved(struct md_service_spec *s)
 static inline void run(struct world *w)
 {
 	world_run_for(w, 10 * NS_PER_SEC);
-}
-
-static inline void set_level(struct world *w, unsigned level)
-{
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, {
-		c->level = level;
-		c->spec.orchestration.task_history = ((struct opt_i64){ true, 0 });
-	});
 }
 
 static inline void node_is(struct world *w, const char *node, int state, int availability)
@@ -127,12 +118,15 @@ static inline void forget(struct world *w)
 	run(w);
 }
 
-static inline void cluster(struct world *w, unsigned level)
+static inline void cluster(struct world *w)
 {
 	three_nodes(w);
-	set_level(w, level);
+	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, {
+		c->level = store_level_known;
+		c->spec.orchestration.task_history = ((struct opt_i64){ true, 0 });
+	});
 	for (char name[] = "n0"; name[1] < '3'; name[1]++)
-		NODE_EDIT(w, name, n->description.level = level);
+		NODE_EDIT(w, name, n->description.level = store_level_known);
 }
 
 /* Starts a service db on n1, which the scheduler would not choose again. */

@@ -16,9 +16,9 @@
 #include "control/manager/dispatcher/presence.h"
 #include "control/manager/orchestrator/tasks/lost.h"
 #include "control/manager/orchestrator/step/state.h"
+#include "control/migrate/conversions.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
-#include "control/model/objects/levels.h"
 #include "control/model/volumes/stamp.h"
 #include "control/model/volumes/standby.h"
 #include "tests/support/fence_state.h"
@@ -645,6 +645,16 @@ static inline void settle(struct moves *x)
 	assert_that(x, !orch_pending(x->w.b));
 }
 
+/* The conversions run only when a manager begins to lead, so no step may leave work for them. */
+static inline void assert_nothing_to_convert(struct moves *x)
+{
+	struct store_tx *tx = store_tx_new(x->w.s, x->w.now);
+	migrate_generations(tx);
+	migrate_moves(tx);
+	assert_int_equal(store_tx_changes(tx), 0);
+	store_tx_free(tx);
+}
+
 static inline void tick(struct moves *x)
 {
 	uint64_t verdicts = x->w.b->verdicts;
@@ -656,6 +666,7 @@ static inline void tick(struct moves *x)
 	if (verdicts != x->w.b->verdicts)
 		(void)world_step(&x->w);
 	settle(x);
+	assert_nothing_to_convert(x);
 	nodes_fence(x);
 	nodes_obey(x);
 	tasks_write(x);
@@ -687,14 +698,14 @@ static inline void moves_open(struct moves *x, uint64_t seed)
 	while (x->writes.len <= FOREIGN)
 		vec_push(&x->writes, (struct write){ 0 });
 	WORLD_EDIT(&x->w, STORE_CLUSTER, store_cluster(x->w.s)->meta.id, struct md_cluster, c,
-	           c->level = MD_PROOF_LEVEL);
+	           c->level = store_level_known);
 	for (int k = 0; k < NODES; k++) {
 		char name[8];
 		snprintf(name, sizeof(name), "n%d", k);
 		mesh_id_set(x->nodes[k].id, k ? world_add_node(&x->w, name) : world_node(&x->w, name)->meta.id);
 		x->nodes[k].fresh = true;
 		EDIT_NODE(x, k, {
-			n->description.level = MD_PROOF_LEVEL;
+			n->description.level = store_level_known;
 			n->description.data_path_addr = xasprintf("172.31.0.%d", k + 1);
 			n->spec.availability = k ? MD_AVAIL_PAUSE : MD_AVAIL_ACTIVE;
 		});

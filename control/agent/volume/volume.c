@@ -317,10 +317,10 @@ int agent_volume_remove(struct agent *a, const char *name, bool force, struct me
 int agent_volume_remove_old(struct agent *a, const struct md_stamp *expected, struct mesh_err *err)
 {
 	SCH_LOCAL(wire_volume, found);
-	/* The manager that asks may be behind the leader. One below MD_STAMPS_LEVEL names no id. */
+	/* The manager that asks may be behind the leader. */
 	if (!agent_volume_old(a, expected->name))
 		return mesh_fail(err, MESH_E_CONFLICT, "the leader has not called this copy old");
-	if (expected->id && md_copy_prunable(volume_find(a->volumes_dir, expected->name, &found), expected, err))
+	if (md_copy_prunable(volume_find(a->volumes_dir, expected->name, &found), expected, err))
 		return err->code;
 	return agent_volume_remove(a, expected->name, true, err);
 }

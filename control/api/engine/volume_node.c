@@ -51,19 +51,15 @@ static int find_node(struct req *r, const struct store *s, const char *ref, cons
 	                 md_volume_title(v), current->hostname ?: current->node.s);
 }
 
-static int check_node(const struct md_node *n, const char *volume, unsigned level, struct mesh_err *err)
+static int check_node(const struct md_node *n, const char *volume, struct mesh_err *err)
 {
 	if (md_node_absent(n))
 		return mesh_fail(err, MESH_E_NO_LEADER, "volume %.200s: its node %s cannot be reached", volume,
 		                 md_node_name(n));
-	if (n->description.level < level)
-		return mesh_fail(err, MESH_E_UNSUPPORTED,
-		                 "node %s runs a meshd that cannot do this for another node: upgrade it",
-		                 md_node_name(n));
 	return 0;
 }
 
-bool volume_is_for_this_node(struct req *r, unsigned level)
+bool volume_is_for_this_node(struct req *r)
 {
 	const struct store *s = r->api->ops->store(r->api->arg);
 	const char *ref = req_query(r, "node");
@@ -77,7 +73,7 @@ bool volume_is_for_this_node(struct req *r, unsigned level)
 		rc = find_node(r, s, ref, &n, &err);
 	else if (ref && !streq(ref, local.hostname) && (!local.node_id || !starts_with(local.node_id, ref)))
 		rc = api_not_manager(r->api, &err);
-	if (n && !streq(n->meta.id, local.node_id) && !(rc = check_node(n, r->arg[0], level, &err))) {
+	if (n && !streq(n->meta.id, local.node_id) && !(rc = check_node(n, r->arg[0], &err))) {
 		forward_to(r, n->meta.id, r->path);
 		return false;
 	}

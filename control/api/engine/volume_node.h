@@ -4,11 +4,8 @@
 
 #include "control/api/engine/handlers.h"
 
-/*
- * The node is that of ?node=, or that of the copy in use. level: what it must have for the route. False: the request was
- * answered, or passed on.
- */
-bool volume_is_for_this_node(struct req *r, unsigned level);
+/* The node is that of ?node=, or that of the copy in use. False: the request was answered, or passed on. */
+bool volume_is_for_this_node(struct req *r);
 /*
  * Answers when the managers know this node's volumes, so that the next command finds them. Without a manager it answers
  * after some seconds, with the header X-Mesh-Warning. Takes w; NULL: the answer has no body.

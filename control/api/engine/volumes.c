@@ -10,7 +10,6 @@
 #include "control/api/common/filters.h"
 #include "control/api/engine/containers.h"
 #include "control/api/engine/volume_node.h"
-#include "control/model/objects/levels.h"
 #include "control/model/volumes/volumes.h"
 
 static void write_map_or_null(struct jw *w, const char *key, const struct str_map *m)
@@ -303,7 +302,7 @@ void api_volume_inspect_anywhere(struct req *r)
 		api_volume_inspect(r);
 	else if (v && v->copies.n && !md_volume_current(v) && !streq(v->copies.v[0].node.s, local.node_id))
 		forward_to(r, v->copies.v[0].node.s, r->path);
-	else if (volume_is_for_this_node(r, MD_STAMPS_LEVEL))
+	else if (volume_is_for_this_node(r))
 		api_volume_inspect(r);
 }
 
@@ -311,7 +310,7 @@ void api_volume_remove_anywhere(struct req *r)
 {
 	if (!names_node(r))
 		req_error(r, 400, "the request names no node");
-	else if (volume_is_for_this_node(r, MD_STAMPS_LEVEL))
+	else if (volume_is_for_this_node(r))
 		api_volume_remove(r);
 }
 

@@ -8,7 +8,6 @@
 #include "control/features/backups/runs.h"
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/model/json.h"
-#include "control/model/objects/levels.h"
 
 #define RUN_S (48 * 3600)
 #define TEXT_MAX 500
@@ -79,8 +78,6 @@ static void on_line(void *arg, const char *line)
 
 static void store_progress(const struct backups *jobs, const struct md_backup *b, struct store_tx *tx)
 {
-	if (store_level(store_tx_base(tx)) < MD_FOLDERS_LEVEL)
-		return;
 	if (streq(b->status.progress, jobs->progress) && streq(b->status.waiting, jobs->waiting))
 		return;
 
@@ -172,7 +169,6 @@ static bool posted(struct runner *r, struct store_tx *tx, const struct post *p, 
 static void pass(struct runner *r, struct store_tx *tx)
 {
 	const struct md_backup *b = backup_get(r->env->store);
-	restore_migrate(tx);
 	if (b)
 		pass_run(r, b, tx);
 }
@@ -199,8 +195,6 @@ static void close_all(struct runner *r)
 /* New settings make a run begin again. */
 static void on_event(struct runner *r, const struct store_event *ev)
 {
-	if (ev->object == STORE_CLUSTER && !restoring_get(r->env->store)) /* A new level may store a restore. */
-		r->due = 0;
 	if (ev->object != STORE_BACKUP)
 		return;
 

@@ -6,7 +6,6 @@
 
 #include "base/os/clock.h"
 #include "control/features/backups/runs.h"
-#include "control/model/objects/levels.h"
 
 #define VOLUMES_MAX 10000
 #define NAMED_MAX 5 /* A message names so many volumes. */
@@ -133,7 +132,7 @@ static void note_backups(struct store_tx *tx, const struct restore_report *repor
 	if (!b)
 		return;
 
-	backup_set_kept(store_tx_base(tx), &b->status, report->kept.v, report->kept.n);
+	backup_set_kept(&b->status, report->kept.v, report->kept.n);
 	LIST_EACH(&report->volumes, const struct md_restored, v) {
 		int64_t saved_at;
 		if (!clock_parse(v->backup, &saved_at))
@@ -144,8 +143,6 @@ static void note_backups(struct store_tx *tx, const struct restore_report *repor
 int restore_note(struct store_tx *tx, const struct restore_report *report, struct mesh_err *err)
 {
 	const struct store *s = store_tx_base(tx);
-	if (store_level(s) < MD_IDENTITY_LEVEL)
-		return mesh_fail(err, MESH_E_UNSUPPORTED, "a manager runs a version that stores no restore");
 	if (check_report(report, err))
 		return err->code;
 
@@ -169,20 +166,6 @@ int restore_note(struct store_tx *tx, const struct restore_report *report, struc
 	LIST_EACH(&report->volumes, const struct md_restored, v)
 		note_volume(r, v);
 	return 0;
-}
-
-void restore_migrate(struct store_tx *tx)
-{
-	const struct store *s = store_tx_base(tx);
-	const struct md_backup *b = backup_get(s);
-	if (restoring_get(s) || store_level(s) < MD_IDENTITY_LEVEL || !b || !b->status.restored_from ||
-	    !restoring_has_paused_node(s))
-		return;
-
-	struct md_restore *r = store_tx_create(tx, STORE_RESTORE, MD_RESTORE_ID);
-	r->backup = xstrdup(b->status.restored_from);
-	r->whole = true;
-	r->started_at = b->status.restored_at;
 }
 
 static void drop_labels(struct store_tx *tx, const struct md_node *n)

@@ -23,8 +23,6 @@ extern const struct schema restore_report_schema;
 int restore_note(struct store_tx *tx, const struct restore_report *report, struct mesh_err *err) MESH_MUST_CHECK;
 /* Gives up the saved copies that have not arrived, and activates the nodes that wait for them. */
 int restore_abandon(struct store_tx *tx, struct mesh_err *err) MESH_MUST_CHECK;
-/* Stores a restore that version 0.4.0 has begun and left unfinished. It has no originals. */
-void restore_migrate(struct store_tx *tx);
 /* Removes the labels of a restore from the nodes, unless a saved copy still waits. Paused nodes stay paused. */
 void restore_drop_labels(struct store_tx *tx);
 

@@ -11,7 +11,6 @@
 #include "control/manager/store/restoring.h"
 #include "control/model/calendar/cron.h"
 #include "control/model/json.h"
-#include "control/model/objects/levels.h"
 #include "control/model/volumes/volumes.h"
 
 #define SETTINGS_MAX (64u << 10)
@@ -172,10 +171,6 @@ static void forget_repository(struct md_backup_status *st)
 
 int backup_configure(struct store_tx *tx, const struct md_backup *given, struct mesh_err *err)
 {
-	if (store_level(store_tx_base(tx)) < MD_BACKUP_LEVEL)
-		return mesh_fail(err, MESH_E_UNSUPPORTED,
-		                 "a manager runs a version without backups: upgrade all managers");
-
 	struct md_backup *b = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
 	if (!b)
 		b = store_tx_create(tx, STORE_BACKUP, MD_BACKUP_ID);
@@ -255,7 +250,7 @@ void backup_job_input(const struct store *s, const char *cache, struct buf *out)
 	jw_kbool(&w, "Create", !b->status.opened);
 	jw_kint(&w, "Reads", b->status.reads);
 	jw_kstr(&w, "Cache", cache);
-	jw_kbool(&w, "Reuses", store_level(s) >= MD_FOLDERS_LEVEL);
+	jw_kbool(&w, "Reuses", true); /* Without this, the meshctl of 0.5.0 saves unchanged volumes again. */
 	jw_kstr(&w, "Writer", b->status.writer);
 	if (restore_is_unfinished(s))
 		jw_kstr(&w, "Restoring", restoring_get(s)->backup);
@@ -284,24 +279,25 @@ static void set_volumes(const struct store *s, struct md_backup_status *st, cons
 	}
 }
 
-static void add_kept(const struct store *s, struct md_backup_status *st, const struct md_backup_kept *given)
+static void add_kept(struct md_backup_status *st, const struct md_backup_kept *given)
 {
 	struct md_backup_kept *kept = LIST_ADD(&st->kept);
-	*kept = (struct md_backup_kept){ .name = xstrdup(given->name), .complete = given->complete };
-	if (store_level(s) < MD_FOLDERS_LEVEL)
-		return;
+	*kept = (struct md_backup_kept){
+		.name = xstrdup(given->name),
+		.complete = given->complete,
+		.damaged = given->damaged,
+		.writer = xstrdup(given->writer),
+	};
 
-	kept->damaged = given->damaged;
-	kept->writer = xstrdup(given->writer);
 	for (size_t i = 0; st->kept.n <= LEFT_OUT_BACKUPS && i < MIN(given->left_out.n, LEFT_OUT_BACKUPS); i++)
 		strs_addf(&kept->left_out, "%.300s", given->left_out.v[i]);
 }
 
-void backup_set_kept(const struct store *s, struct md_backup_status *st, const struct md_backup_kept *kept, size_t n)
+void backup_set_kept(struct md_backup_status *st, const struct md_backup_kept *kept, size_t n)
 {
 	sch_list_clear(&md_backup_kept_schema, &st->kept);
 	for (size_t i = 0; i < MIN(n, BACKUP_KEPT_MAX); i++)
-		add_kept(s, st, &kept[i]);
+		add_kept(st, &kept[i]);
 }
 
 void backup_set_saved(struct md_backup_status *st, const char *volume, int64_t saved_at)
@@ -327,7 +323,7 @@ void backup_ended(struct store_tx *tx, const struct backup_result *r)
 
 	if (r->opened) {
 		st->opened = true;
-		backup_set_kept(store_tx_base(tx), st, r->kept.v, r->kept.n);
+		backup_set_kept(st, r->kept.v, r->kept.n);
 	}
 	if (r->read)
 		st->reads++;

@@ -50,7 +50,7 @@ struct backup_result {
 extern const struct schema backup_result_schema;
 void backup_ended(struct store_tx *tx, const struct backup_result *r);
 /* These two say what the repository has: its backups, and a volume of this time. */
-void backup_set_kept(const struct store *s, struct md_backup_status *st, const struct md_backup_kept *kept, size_t n);
+void backup_set_kept(struct md_backup_status *st, const struct md_backup_kept *kept, size_t n);
 void backup_set_saved(struct md_backup_status *st, const char *volume, int64_t saved_at);
 
 static inline bool backup_is_late(const struct md_backup *b, int64_t now)

@@ -8,7 +8,6 @@
 #include "control/manager/scheduler/scheduler.h"
 #include "control/manager/store/restoring.h"
 #include "control/model/nodes/replace.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 #include "control/model/volumes/volumes.h"
 #include "control/model/wire/wire.h"
@@ -199,7 +198,7 @@ static const struct md_node *restored_on(const struct choice *x)
 	if (node && !md_node_absent(node))
 		return node;
 
-	/* Version 0.4.0 has only this label. */
+	/* The label also tells of a copy whose arrival the stored restore lacks. */
 	CLEAN_FREE char *label = xasprintf(MD_LABEL_RESTORED "%s", x->t->volume);
 	STORE_EACH(x->s, STORE_NODE, struct md_node, n)
 		if (!md_node_absent(n) && streq(smap_get(&n->spec.labels, label), x->t->from))
@@ -225,8 +224,8 @@ static enum doubt doubt_of(const struct choice *x, const struct md_node *n)
 	if (restored_on(x) == n)
 		return DOUBT_NONE;
 
-	if (!x->restore ||
-	    !x->restore->originals.n) { /* Version 0.4.0 may have begun a restore, and has stored no ids. */
+	/* Without the ids of the originals, only its age shows that a copy is not the saved one. */
+	if (!x->restore || !x->restore->originals.n) {
 		bool is_new =
 			smap_get(&n->spec.labels, MD_LABEL_RESTORE) && c->created_at - NS_PER_SEC > x->t->saved_at;
 		return is_new ? DOUBT_FOREIGN : DOUBT_NONE;
@@ -238,11 +237,9 @@ static enum doubt doubt_of(const struct choice *x, const struct md_node *n)
 	if (!x->t->modified_at)
 		return DOUBT_NONE;
 
-	/* A node of version 0.4.0 says only in which second a file was last changed. */
-	int64_t modified_at = found.modified_at ?: found.written_at + NS_PER_SEC;
 	if (!found.written_at && !found.modified_at && !found.empty)
 		return DOUBT_UNMEASURED;
-	return modified_at < x->t->modified_at ? DOUBT_OLDER : DOUBT_NONE;
+	return found.modified_at < x->t->modified_at ? DOUBT_OLDER : DOUBT_NONE;
 }
 
 /* The node has data that cannot stand in for the saved copy, so only the user can say which counts. */
@@ -282,11 +279,6 @@ static void keep(const struct choice *x, const struct md_node *n, enum copy_usag
 		x->t->why =
 			xasprintf("node %s has another copy with data. To go on with that: meshctl volume use %s %s",
 		                  md_node_name(n), x->t->path ?: x->t->volume, store_node_ref(x->s, n->meta.id, NULL));
-	else if (x->restore && n->description.level < MD_IDENTITY_LEVEL)
-		x->t->why =
-			xasprintf("node %s has data in it, or uses it. Its meshd is too old to prove that this is not "
-		                  "an older copy, so check that",
-		                  md_node_name(n));
 	else
 		x->t->why = xasprintf("node %s has data in it, or uses it", md_node_name(n));
 }
@@ -571,7 +563,7 @@ static bool is_awaited(const struct store *s, const struct map *disks, const str
 		return n->status.state != MD_NODE_DOWN;
 	if (!map_has(disks, n->meta.id) && (has_a_copy(s, all, n) || restore_is_recovering(s)))
 		return true;
-	return !n->volumes_known && n->description.level >= MD_VOLUMES_LEVEL;
+	return !n->volumes_known;
 }
 
 void targets_choose(const struct store *s, const struct map *disks, struct targets *all)

@@ -6,7 +6,6 @@
 #include "control/features/pools/state.h"
 #include "control/manager/store/secret_text.h"
 #include "control/model/objects/cluster.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/secret.h"
 
 #define SPEC_MAX (32u << 10)
@@ -48,14 +47,12 @@ static int check_spec(const struct store *s, const struct md_pool_spec *spec, st
 }
 
 /* Sets the fields that an update may change. */
-static void set_limits(const struct store *s, struct md_pool_spec *to, const struct md_pool_spec *from)
+static void set_limits(struct md_pool_spec *to, const struct md_pool_spec *from)
 {
 	to->min = from->min;
 	to->max = from->max;
 	to->down = from->down ?: 600 * NS_PER_SEC;
 	to->replace_after = from->replace_after;
-	if (!to->replace_after && store_level(s) < MD_PROOF_LEVEL) /* an earlier leader would take 0 for at once */
-		to->replace_after = POOL_REBOOT;
 	to->paused = from->paused;
 	str_set(&to->credentials, from->credentials);
 }
@@ -72,9 +69,6 @@ static const char *tag_of_managers(const struct store *s)
 int pool_create(struct store_tx *tx, const char *id, const struct md_pool_spec *spec, struct mesh_err *err)
 {
 	const struct store *s = store_tx_base(tx);
-	if (store_level(s) < MD_POOLS_LEVEL)
-		return mesh_fail(err, MESH_E_UNSUPPORTED,
-		                 "a manager runs a version without pools: upgrade all managers");
 	int rc = check_spec(s, spec, err);
 	if (rc)
 		return rc;
@@ -83,7 +77,7 @@ int pool_create(struct store_tx *tx, const char *id, const struct md_pool_spec *
 		                 spec->name);
 	struct md_pool *p = store_tx_create(tx, STORE_POOL, id);
 	sch_copy(&md_pool_spec_schema, &p->spec, spec);
-	set_limits(store_tx_base(tx), &p->spec, spec);
+	set_limits(&p->spec, spec);
 	p->tag = xstrdup(tag_of_managers(s));
 	return 0;
 }
@@ -106,7 +100,7 @@ int pool_update(struct store_tx *tx, const struct md_pool *old, const struct md_
 		return INVALID("the name, driver, options and labels of a pool cannot change: create another pool, and "
 		               "remove this one");
 	struct md_pool *p = store_tx_edit(tx, STORE_POOL, old->meta.id);
-	set_limits(store_tx_base(tx), &p->spec, spec);
+	set_limits(&p->spec, spec);
 	p->retry_at = 0;
 	p->removal = MD_REMOVAL_NONE;
 	free(TAKE(p->error));

@@ -3,7 +3,6 @@
 
 #include "control/features/volumes/copies/copies.h"
 #include "control/manager/orchestrator/step/edit.h"
-#include "control/model/objects/levels.h"
 
 static const struct slot *slot_numbered(const struct reconcile *rec, uint64_t num)
 {
@@ -88,7 +87,7 @@ static void add_volumes(struct reconcile *rec, const struct slot *s)
 
 		volume_bind(rec->orch->tx, name, e->spec.name, v->node);
 		struct md_volume_copy *c = volume_copy_add(volume_edit(rec->orch->tx, name), v->node);
-		c->anonymous = store_level(rec->orch->s) >= MD_STAMPS_LEVEL;
+		c->anonymous = true;
 	}
 }
 
@@ -118,8 +117,7 @@ static void keep_last_holders(const struct md_service *svc, struct slot *s)
 bool anonymous_reconcile(struct reconcile *rec)
 {
 	bool can_sleep = service_is(rec->svc, SERVICE_SLEEPS);
-	bool keeps = can_sleep && store_level(rec->orch->s) >= MD_VOLUMES_LEVEL &&
-	             !streq(smap_get(&rec->svc->spec.labels, MD_LABEL_VOLUMES), MD_VOLUMES_DISPOSABLE);
+	bool keeps = can_sleep && !streq(smap_get(&rec->svc->spec.labels, MD_LABEL_VOLUMES), MD_VOLUMES_DISPOSABLE);
 
 	for (size_t i = rec->svc->slot_volumes.n; i-- > 0;)
 		if ((can_sleep && !keeps) || !is_needed(rec, &rec->svc->slot_volumes.v[i], keeps))

@@ -7,7 +7,6 @@
 #include "base/core/mem.h"
 #include "base/text/text.h"
 #include "control/model/labels/labels.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 
 #define SIMILAR_MAX 5
@@ -65,7 +64,7 @@ void external_put_similar(struct buf *b, const struct store *s, const char *name
 
 void external_warn(const struct store *s, const struct md_service_spec *spec, struct str_list *warnings)
 {
-	if (!spec->task.container || store_level(s) < MD_VOLUMES_LEVEL)
+	if (!spec->task.container)
 		return;
 
 	LIST_EACH(&spec->task.container->mounts, const struct md_mount, m) {
@@ -91,7 +90,7 @@ void external_note(struct store_tx *tx, const struct md_task *t)
 {
 	const struct store *s = store_tx_base(tx);
 	const struct md_node *n = store_tx_get(tx, STORE_NODE, t->node.s);
-	if (!n || !t->spec.container || store_level(s) < MD_IDENTITY_LEVEL || md_labels_replaceable(&t->service_labels))
+	if (!n || !t->spec.container || md_labels_replaceable(&t->service_labels))
 		return;
 
 	LIST_EACH(&t->spec.container->mounts, const struct md_mount, m) {

@@ -32,7 +32,6 @@ struct volumes {
 	struct mover mover;
 	struct standbys standbys;
 	struct map disks; /* This maps a node id to its struct wire_volumes. */
-	bool migrates;    /* A node may have the folders of an earlier level (folders.h). */
 };
 
 /* Warns when a volume that one task has written gets several writers. */
@@ -80,10 +79,10 @@ static int admit_service(const struct admission *a, const struct md_service_spec
 	history_warn(a->store, spec, a->warnings);
 	external_warn(a->store, spec, a->warnings);
 
-	int rc = folders_admit(a->store, spec, err);
+	int rc = folders_admit(spec, err);
 	if (rc)
 		return rc;
-	return standby_admit(store_tx_base(a->tx), spec, old, err);
+	return standby_admit(spec, old, err);
 }
 
 /* A stack's file cannot know of the label, so only the owner's own update removes it. */
@@ -128,7 +127,6 @@ static void retry(struct feature_ctx *c)
 	volume_reports_again(v->reports);
 	mover_retry(&v->mover);
 	v->standbys.due = 0;
-	v->migrates = true;
 }
 
 static void update_due(struct feature_ctx *c)
@@ -184,8 +182,6 @@ static void on_node(struct volumes *v, const struct md_node *was, const struct m
 	if (was && (!is || !was->volumes_known || is->spec.availability == MD_AVAIL_DRAIN))
 		placement_review_all(&v->placement);
 
-	if (is && is->folders.n)
-		v->migrates = true;
 	if (was && !is)
 		disk_free(map_del(&v->disks, was->meta.id));
 }
@@ -208,16 +204,6 @@ static void restored(struct store_tx *tx, const char *self)
 	STORE_EACH(store_tx_base(tx), STORE_MOVE, struct md_move, m)
 		if (md_move_open(m))
 			move_cancel(tx, m->meta.id, "the swarm was restored");
-}
-
-static void on_cluster(struct volumes *v, const struct md_cluster *was, const struct md_cluster *is)
-{
-	if (!was || !is || was->level == is->level)
-		return;
-
-	volume_reports_again(v->reports);
-	placement_review_all(&v->placement);
-	v->migrates = true;
 }
 
 static bool tasks_may_await_data(const struct volumes *v, const struct store *s)
@@ -267,9 +253,6 @@ static void on_event(struct feature_ctx *c, const struct store_event *ev)
 	case STORE_TASK:
 		placement_on_task(&v->placement, ev->old, ev->new);
 		on_task(v, ev->old, ev->new);
-		break;
-	case STORE_CLUSTER:
-		on_cluster(v, ev->old, ev->new);
 		break;
 	default:
 		break;
@@ -328,10 +311,6 @@ static void step(struct feature_ctx *c)
 {
 	struct volumes *v = c->data;
 	placement_begin(&v->placement);
-	if (v->migrates)
-		folders_migrate(c->orch->tx);
-	v->migrates = false;
-
 	c->due = volume_reports_store(v->reports, c->orch->tx);
 	mover_begin(&v->mover, c->orch->tx);
 	standbys_step(&v->standbys, &v->mover);

@@ -15,7 +15,6 @@
 #include "control/model/volumes/backup.h"
 #include "control/model/volumes/volumes.h"
 #include "control/why/inquiry.h"
-#include "control/model/objects/levels.h"
 #include "control/model/nodes/replace.h"
 
 #define PER_KIND_MAX 20 /* Findings of each kind are limited, because a lost node may have hundreds of volumes. */
@@ -414,7 +413,7 @@ static void assess_replicas(struct inquiry *q)
 	md_task_volume_uses(q->service, q->running.data[0], &u);
 	LIST_EACH(&u.use, const struct md_volume_use, use)
 		if (use->affinity == MD_AFFINITY_PREFERRED) {
-			if (!use->of_member || store_level(q->s) < MD_GATE_LEVEL)
+			if (!use->of_member)
 				assess_split(q, use->name);
 			assess_writers(q, use->name);
 		}

@@ -15,7 +15,6 @@
 #include "control/model/objects/node.h"
 #include "control/model/volumes/plugins.h"
 #include "control/model/labels/pod.h"
-#include "control/model/objects/levels.h"
 #include "control/model/labels/slots.h"
 
 struct tasks VEC(const void *);
@@ -579,22 +578,21 @@ enum cause placement_assign(struct placement *pl, struct md_task *t, struct volu
 {
 	struct orch *orch = pl->orch;
 	const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, t->service.s);
-	bool stored = store_level(orch->s) >= MD_VOLUMES_LEVEL;
 	struct volume_plan p = { 0 };
 
 	enum cause cause = sharing_gather(pl->mover, svc, t, why);
 	if (cause)
 		return cause;
 
-	if (!stored || make_plan(pl, svc, t, &p, why))
+	if (make_plan(pl, svc, t, &p, why))
 		cause = place_by_plan(pl, t, &p, moving_task(pl, svc, t), why);
 	else
 		cause = CAUSE_OTHER;
 
-	if (!cause && store_level(orch->s) >= MD_IDENTITY_LEVEL)
+	if (!cause)
 		strs_add_all(&t->new_folders, &p.left_behind);
 	volume_plan_fini(&p);
-	if (cause || !stored)
+	if (cause)
 		return cause;
 
 	free(t->volume_note);
@@ -617,7 +615,7 @@ static bool is_scaling_down(const struct reconcile *rec)
 
 void placement_adopt(struct placement *pl, struct reconcile *rec)
 {
-	if (store_level(rec->orch->s) < MD_VOLUMES_LEVEL || !pl->users.count)
+	if (!pl->users.count)
 		return;
 	/* While a service is scaled down, it is not known which replica stays. */
 	if (is_scaling_down(rec) && !md_service_by_slot(rec->svc))
@@ -652,7 +650,7 @@ bool placement_at_home(const struct store_tx *tx, const struct md_service *svc, 
 
 bool placement_misplaced(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t)
 {
-	if (!t->slot || *t->move || !md_task_has_volumes(t) || store_level(store_tx_base(tx)) < MD_STAMPS_LEVEL)
+	if (!t->slot || *t->move || !md_task_has_volumes(t))
 		return false;
 
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };

@@ -5,7 +5,6 @@
 #include "control/features/volumes/folders/search.h"
 #include "control/features/volumes/moves/requests.h"
 #include "control/model/labels/labels.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
 
@@ -129,7 +128,7 @@ static const struct md_volume_copy *copy_for(const struct store_tx *tx, const st
 static bool group_may_move(const struct store_tx *tx, const struct move_group *g, const struct md_service *svc,
                            const struct md_volume_copy *c, const struct md_node *to)
 {
-	if (!g->slots.len || to->description.level < MD_STAMPS_LEVEL || move_group_check(g, tx, NULL))
+	if (!g->slots.len || move_group_check(g, tx, NULL))
 		return false;
 
 	const char *stack = smap_get(&svc->spec.labels, MD_LABEL_STACK);

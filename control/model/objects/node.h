@@ -106,7 +106,7 @@ struct md_fence {
 	uint64_t armed, frozen;    /* the generations that the node has reported; 0: none */
 	int64_t silent_since;      /* it has run no such task since; 0: that is not proven */
 };
-/* Below MD_FOLDERS_LEVEL, leaders have stored the folders that bind services like this (features/volumes/folders/folders.h). */
+/* Version 0.3.0 has stored the folders that bind services like this. Only control/migrate/volumes.c reads them. */
 struct md_folder {
 	char *service, *path; /* service: its name */
 	uint64_t slot;

@@ -3,7 +3,6 @@
  * Role:  a move of volumes from one node to another: the stored object, the leader's orders to both nodes, and the
  *        reports of the receiving one. control/features/volumes/moves/machine.c has the state machine.
  * Order: a node gets its whole list of orders in each new session and after each change, and stores nothing of it.
- *        Only nodes of level MD_MOVES_LEVEL get one.
  */
 #pragma once
 
@@ -68,7 +67,7 @@ struct wire_move {
 	char *from_addr, *to_addr; /* without a port */
 	uint32_t pass;
 	bool last; /* nothing may use the volumes on from; to makes its copies volumes before it reports the end */
-	/* The copies that from must have, and what those on to become. A leader below MD_STAMPS_LEVEL names none. */
+	/* The copies that from must have, and what those on to become. */
 	struct md_stamps sent, received;
 	/*
 	 * Not 0: to keeps standbys, and fetches the files of one moment so often, also without a leader. Such an order has no

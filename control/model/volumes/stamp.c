@@ -152,7 +152,7 @@ int md_copy_replaceable(const struct wire_volume *found, int64_t id, const struc
 		return mesh_fail(err, MESH_E_CONFLICT, "the node has a later generation of volume %s", found->name);
 	if (found->empty)
 		return 0;
-	bool earlier = found->created_at == id && (copy_role_follows(has->role) || !stamp->generation);
+	bool earlier = found->created_at == id && copy_role_follows(has->role);
 	if (earlier && !md_passes_include(passes, found->pass))
 		return mesh_fail(
 			err, MESH_E_CONFLICT,

@@ -128,6 +128,12 @@ const struct md_volume_member *md_volume_member(const struct md_volume_copy *c, 
 	return NULL;
 }
 
+bool md_node_reports_volumes(const struct md_node *n)
+{
+	constexpr unsigned first_level = 6;
+	return n->description.level >= first_level;
+}
+
 bool md_volume_reported(const struct md_volume *v)
 {
 	for (size_t i = 0; v && i < v->copies.n; i++)

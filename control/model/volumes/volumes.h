@@ -117,6 +117,11 @@ static inline const char *md_volume_title(const struct md_volume *v)
 void md_volume_id(const char *name, char out[MESH_ID_LEN + 1]);
 /* Returns the record of what the service has had at the target, or NULL. v may be NULL. */
 const struct md_volume_user *md_volume_user(const struct md_volume *v, const char *service, const char *target);
+/*
+ * Has the node ever connected with a version that reports and stamps its volumes? The record of one that has been down
+ * since 0.1.0, or that comes from a backup of that time, says no.
+ */
+bool md_node_reports_volumes(const struct md_node *n);
 /* Has a node reported a copy? v may be NULL. */
 bool md_volume_reported(const struct md_volume *v);
 /* These five return NULL if there is no such copy, or if v is NULL. */

@@ -236,7 +236,7 @@ struct wire_volumes {
 	SCH_LIST(struct wire_volume) volumes;
 	bool partial;    /* the node has more than these */
 	uint64_t number; /* not 0: the leader answers with WIRE_RAN when it has stored the report and sent WIRE_MOVES */
-	char *standalone;       /* the name of one of its standalone containers; NULL: it has none */
+	char *standalone;       /* Only version 0.5.0 reads this name of one of the containers in data. */
 	uint64_t armed, frozen; /* as in struct md_fence */
 	SCH_LIST(struct wire_data) data;
 	SCH_LIST(struct wire_path) paths;

@@ -171,12 +171,6 @@ static void nothing_fails_over_without_a_fence(void **state)
 	run_s(&x, 10);
 	assert_that(&x, writes(&x, &x.nodes[0], 0));
 	assert_no_failover(&x, "it takes two other nodes that are up");
-
-	with_standby(&x, "auto");
-	EDIT_NODE(&x, 0, n->description.level = MD_STAMPS_LEVEL);
-	run_s(&x, 1);
-	lose_machine(&x, 0);
-	assert_no_failover(&x, "n0 runs a version that does not freeze its tasks");
 }
 
 static void a_stale_standby_does_not_take_over(void **state)
@@ -345,18 +339,4 @@ static void a_disk_that_was_set_back_overwrites_no_standby(void **state)
 		image_fini(&last_night);
 		moves_close(&x);
 	}
-}
-
-static void an_older_node_keeps_a_standby_without_stamps(void **state)
-{
-	struct moves x;
-	(void)state;
-	int standby = with_standby(&x, "manual");
-	EDIT_NODE(&x, 5 - standby, n->description.level = MD_STAMPS_LEVEL);
-	assert_refused(&x, "data", 5 - standby, "cannot stamp the passes");
-	EDIT_NODE(&x, standby, n->description.level = MD_STAMPS_LEVEL);
-	run_s(&x, 5);
-	assert_that(&x, !x.nodes[standby].disk[0].pass.number && !doctor_says(&x, " old: "));
-	move(&x, "data", 5 - standby);
-	moves_close(&x);
 }

@@ -8,7 +8,6 @@
 #include "control/api/engine/volume_node.h"
 #include "control/features/volumes/api/handlers.h"
 #include "control/features/volumes/node/copy.h"
-#include "control/model/objects/levels.h"
 
 #define DEFAULT_FREEZE_S 60
 #define FREEZE_LIMIT_S 86400
@@ -177,7 +176,7 @@ static void on_step(void *arg, const struct volume_backup_facts *f)
 
 void api_volume_backup_step(struct req *r)
 {
-	if (!volume_is_for_this_node(r, MD_STAMPS_LEVEL))
+	if (!volume_is_for_this_node(r))
 		return;
 
 	const char *id = req_query(r, "id");
@@ -250,14 +249,10 @@ void api_volume_backup(struct req *r)
 	static const struct volume_backup_ops ops = { on_begin, on_data, on_backup_end, NULL };
 	static const struct volume_backup_ops step_ops = { on_begin, on_data, on_backup_end, on_step };
 	struct volume_backup_spec spec;
-	if (!read_backup_spec(r, &spec))
+	if (!read_backup_spec(r, &spec) || !volume_is_for_this_node(r))
 		return;
 
 	bool in_steps = req_flag(r, "steps");
-	bool needs_stamps_level = in_steps || spec.top;
-	if (!volume_is_for_this_node(r, needs_stamps_level ? MD_STAMPS_LEVEL : MD_VOLUMES_LEVEL))
-		return;
-
 	struct backup *b = XNEW(struct backup);
 	b->r = req_ref(r);
 	req_watch(r, on_backup_client_gone, b);
@@ -394,13 +389,10 @@ void api_volume_restore(struct req *r)
 		.replace = req_flag(r, "force"),
 		.labels = labels,
 	};
-	unsigned level = spec.folder ? MD_STAMPS_LEVEL : MD_VOLUMES_LEVEL;
-	if (folder_is_name(spec.name))
-		level = spec.file ? MD_IDENTITY_LEVEL : MD_FOLDERS_LEVEL;
-	if (!volume_is_for_this_node(r, level))
+	if (!volume_is_for_this_node(r))
 		return;
 
-	/* The header confirms the parameter, which earlier daemons ignore. */
+	/* The meshctl of 0.5.0 fails without this header. */
 	if (spec.folder)
 		smap_set(&r->headers, "X-Mesh-Folder", "1");
 	take_archive(r, &spec);

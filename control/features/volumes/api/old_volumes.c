@@ -3,14 +3,8 @@
 #include "base/core/mem.h"
 #include "control/features/volumes/api/handlers.h"
 #include "control/features/volumes/moves/orders.h"
-#include "control/model/objects/levels.h"
 
 #define NODES_MS 10000
-
-static bool can_check(const struct store *s, const struct md_node *n)
-{
-	return n && n->description.level >= MD_STAMPS_LEVEL && store_level(s) >= MD_STAMPS_LEVEL;
-}
 
 /* Writes the volumes whose copy on the node a prune could have removed. */
 static void write_left(struct jw *w, const struct store *s, const struct md_node *n)
@@ -27,11 +21,7 @@ static void write_left(struct jw *w, const struct store *s, const struct md_node
 static void write_node(struct jw *w, const struct store *s, const struct md_node *n, const struct map *records,
                        const struct map *errors)
 {
-	const char *error;
-	if (can_check(s, n))
-		error = api_collect_error(records, errors, n->meta.id);
-	else
-		error = "copies can be checked once that node and all managers are upgraded";
+	const char *error = api_collect_error(records, errors, n->meta.id);
 
 	jw_open(w, '{');
 	jw_kstr(w, "ID", n->meta.id);
@@ -58,12 +48,10 @@ static void write_nodes(struct jw *w, const struct store *s, const struct map *r
 static void add_copies(struct str_list *args, const struct evidence *e, const struct md_volume *v,
                        enum prune_scope scope)
 {
-	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
-		const struct md_node *n = store_get(e->s, STORE_NODE, c->node.s);
-		if (move_copy_spare(e, v, c, scope) && can_check(e->s, n))
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		if (move_copy_spare(e, v, c, scope) && store_get(e->s, STORE_NODE, c->node.s))
 			strs_addf(args, "@%s %s %lld %llu", c->node.s, v->name, (long long)c->created_at,
 			          (unsigned long long)c->generation);
-	}
 }
 
 static void prune(struct req *r, const struct store *s, const struct map *records)

@@ -9,19 +9,9 @@
 #include "control/features/volumes/moves/loss.h"
 #include "control/features/volumes/moves/status.h"
 #include "control/manager/scheduler/scheduler.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 #include "control/model/volumes/backup.h"
 #include "control/model/wire/wire.h"
-
-/* Returns false after it has answered with an error. */
-static bool need_volumes(struct req *r)
-{
-	if (store_level(r->store) >= MD_VOLUMES_LEVEL)
-		return true;
-	req_error(r, 503, "managers know volumes once all of them are upgraded and running");
-	return false;
-}
 
 /* ---- the list ---- */
 
@@ -239,11 +229,7 @@ static const char *why_incomplete(const struct listing *l, const struct md_node 
 	if (fresh)
 		return fresh->partial ? "it has too many to list, or cannot read one" : NULL;
 
-	if (n->volumes_known)
-		return NULL;
-	if (n->description.level < MD_VOLUMES_LEVEL)
-		return "it is not upgraded yet";
-	return "it has not reported them yet";
+	return n->volumes_known ? NULL : "it has not reported them yet";
 }
 
 static void write_warnings(struct jw *w, const struct listing *l)
@@ -336,8 +322,7 @@ static void write_list(struct jw *w, const struct store *s, const struct map *re
 static void api_mesh_volume_list(struct req *r)
 {
 	const struct str_list none = { 0 };
-	if (need_volumes(r))
-		api_collect(r, WIRE_VOLUMES_CALL, &none, write_list);
+	api_collect(r, WIRE_VOLUMES_CALL, &none, write_list);
 }
 
 /* ---- forget and use ---- */
@@ -384,14 +369,12 @@ static int use(struct req *r, struct store_tx *tx, struct mesh_err *err)
 
 static void api_mesh_volume_forget(struct req *r)
 {
-	if (need_volumes(r))
-		req_change(r, forget, req_reply_no_content);
+	req_change(r, forget, req_reply_no_content);
 }
 
 static void api_mesh_volume_use(struct req *r)
 {
-	if (need_volumes(r))
-		req_change(r, use, req_reply_no_content);
+	req_change(r, use, req_reply_no_content);
 }
 
 const struct route volumes_routes[] = {

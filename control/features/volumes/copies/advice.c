@@ -278,7 +278,7 @@ struct volume_wait advice_apart(const struct volume_plan *p, const struct claime
 	else if (there && there->role == COPY_STANDBY)
 		buf_printf(volume_wait_advice(&w), "go on with the standby of %s: meshctl volume use %s %s", other,
 		           other, host);
-	else if (claim_can_check(cv->tx, claim_node(cv->tx, node)))
+	else if (claim_can_check(claim_node(cv->tx, node)))
 		buf_printf(volume_wait_advice(&w), "bring them together: meshctl volume move %s %s", name, p->hostname);
 	else if (!advise_other_copy(&w, cv->tx, cv->name))
 		advise_forget(&w, name);

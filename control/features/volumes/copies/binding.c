@@ -4,7 +4,6 @@
 #include "base/core/mem.h"
 #include "base/spec/folders.h"
 #include "control/features/volumes/copies/generations.h"
-#include "control/model/objects/levels.h"
 #include "control/model/volumes/stamp.h"
 #include "control/features/volumes/copies/members.h"
 
@@ -206,8 +205,6 @@ static void expect_copy(const struct store *s, struct md_task *t, const struct m
 void volume_plan_expect(struct store_tx *tx, struct md_task *t)
 {
 	sch_list_clear(&md_stamp_schema, &t->copies);
-	if (store_level(store_tx_base(tx)) < MD_STAMPS_LEVEL)
-		return;
 
 	CLEAN_STRS struct str_list names = { 0 };
 	md_task_volumes(t, MD_MOUNTS_ALL, &names);

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/copies/claim.h"
 
-#include <sys/param.h>
-
 #include "control/features/volumes/copies/generations.h"
 #include "control/manager/scheduler/scheduler.h"
-#include "control/model/objects/levels.h"
 
 const struct md_node *claim_node(const struct store_tx *tx, const char *id)
 {
@@ -69,10 +66,9 @@ size_t claim_failures_on(const struct claimed_volume *cv, const char *node)
 
 /* ---- the copy that binds ---- */
 
-bool claim_can_check(const struct store_tx *tx, const struct md_node *n)
+bool claim_can_check(const struct md_node *n)
 {
-	return n && n->status.state == MD_NODE_READY &&
-	       MIN(n->description.level, store_level(store_tx_base(tx))) >= MD_STAMPS_LEVEL;
+	return n && n->status.state == MD_NODE_READY;
 }
 
 bool claim_never_filled(const struct claimed_volume *cv, const struct md_volume_copy *c)
@@ -90,8 +86,7 @@ bool claim_never_filled(const struct claimed_volume *cv, const struct md_volume_
 
 	if (!c->reported)
 		return last->status.state == MD_TASK_REJECTED && !claim_last_started(cv);
-	return claim_can_check(cv->tx, n) && md_task_failed(last) &&
-	       claim_failures_on(cv, c->node.s) >= CLAIM_FAILURES_MAX;
+	return claim_can_check(n) && md_task_failed(last) && claim_failures_on(cv, c->node.s) >= CLAIM_FAILURES_MAX;
 }
 
 bool claim_leaves_own_copy(const struct claimed_volume *cv)
@@ -131,7 +126,7 @@ static const char *last_node(const struct claimed_volume *cv)
 	if (c && (c->role != COPY_CURRENT || c->shared || claim_never_filled(cv, c)))
 		return NULL;
 
-	bool may_have_data = c && (md_volume_copy_has_data(c) || !claim_can_check(cv->tx, n));
+	bool may_have_data = c && (md_volume_copy_has_data(c) || !claim_can_check(n));
 	if (!n->volumes_known || !md_task_ended(t) || may_have_data)
 		return n->meta.id;
 	return NULL;

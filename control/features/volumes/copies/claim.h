@@ -37,7 +37,7 @@ bool claim_node_is_unknown(const struct claimed_volume *cv, const struct md_node
 const struct md_task *claim_last_started(const struct claimed_volume *cv);
 size_t claim_failures_on(const struct claimed_volume *cv, const char *node);
 /* Can the node, which may be NULL, be asked to check a copy on its disk? */
-bool claim_can_check(const struct store_tx *tx, const struct md_node *n);
+bool claim_can_check(const struct md_node *n);
 /*
  * Is the copy known to be of no use? The node has rejected the task before it made the volume, or tasks keep failing there
  * and have written nothing. Another node may then do better.

@@ -8,7 +8,6 @@
 #include "base/spec/folders.h"
 #include "control/manager/store/restoring.h"
 #include "control/model/objects/cluster.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 
 struct md_volume *volume_edit(struct store_tx *tx, const char *name)
@@ -47,7 +46,7 @@ void volume_add_folder(struct store_tx *tx, const struct md_volume_use *use, con
 	if (!md_volume_copy_on(volume_get(tx, use->name), node->meta.id))
 		(void)volume_copy_add(volume_edit(tx, use->name), node);
 
-	if (!volume_get(tx, use->name)->path && store_level(store_tx_base(tx)) >= MD_FOLDERS_LEVEL)
+	if (!volume_get(tx, use->name)->path)
 		volume_edit(tx, use->name)->path = xstrdup(use->path);
 }
 
@@ -72,9 +71,6 @@ void volume_copy_drop(struct store_tx *tx, struct md_volume *v, const char *node
 
 uint64_t volume_next_generation(const struct store_tx *tx, const struct md_volume *v)
 {
-	if (store_level(store_tx_base(tx)) < MD_STAMPS_LEVEL)
-		return 0;
-
 	uint64_t last = (uint64_t)MAX(store_tx_now(tx), 0) / NS_PER_MS;
 	LIST_EACH(&v->copies, const struct md_volume_copy, c)
 		last = MAX(last, c->generation);
@@ -277,8 +273,7 @@ static int check_request(const struct store_tx *tx, const struct md_volume *v, c
 /* Copies that turn up later with an earlier generation were given up too, unless the user has named a single one. */
 static void note_choice(const struct store_tx *tx, struct md_volume *v, const char *from)
 {
-	uint64_t next = volume_next_generation(tx, v);
-	v->chosen = from ? MIN(next, 1) : next;
+	v->chosen = from ? 1 : volume_next_generation(tx, v);
 }
 
 static int not_found(const char *name, struct mesh_err *err)
@@ -309,7 +304,7 @@ static int check_choice(const struct store_tx *tx, const char *name, const struc
                         const struct md_volume_copy *c, struct mesh_err *err)
 {
 	/* Only the user knows what a node has that does not report its volumes, and what is at the path of a folder. */
-	bool reports = node->volumes_known || node->description.level >= MD_VOLUMES_LEVEL;
+	bool reports = node->volumes_known || md_node_reports_volumes(node);
 	if (!c && reports && !folder_is_name(name))
 		return mesh_fail(
 			err, MESH_E_NOT_FOUND,
@@ -318,9 +313,7 @@ static int check_choice(const struct store_tx *tx, const char *name, const struc
 	if (!c)
 		return 0;
 
-	bool can_accept = folder_is_name(name) &&
-	                  MIN(node->description.level, store_level(store_tx_base(tx))) >= MD_IDENTITY_LEVEL;
-	if ((c->missing && !can_accept) || (c->role == COPY_STANDBY && !c->reported))
+	if ((c->missing && !folder_is_name(name)) || (c->role == COPY_STANDBY && !c->reported))
 		return mesh_fail(err, MESH_E_CONFLICT, "volume %s: the copy on %s %s", volume_word(tx, name),
 		                 c->hostname, c->missing ? "is missing from its disk" : "is not whole yet");
 	return 0;

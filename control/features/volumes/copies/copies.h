@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   changes to stored volumes: which copies there are, and which of them a service is bound to.
- * Pure:   changes in a transaction. The caller checks that the store has MD_VOLUMES_LEVEL.
+ * Pure:   changes in a transaction.
  * Owner:  a pointer to a copy is valid until a copy is added to its volume or removed from it.
  */
 #pragma once
@@ -20,7 +20,7 @@ void volume_copy_drop(struct store_tx *tx, struct md_volume *v, const char *node
 /* Returns the node's copy, or NULL. */
 struct md_volume_copy *volume_copy_edit(struct md_volume *v, const char *node);
 
-/* ---- generations (control/model/volumes/stamp.h). Below MD_STAMPS_LEVEL they stay 0. ---- */
+/* ---- generations (control/model/volumes/stamp.h) ---- */
 
 /*
  * Returns a generation later than those of all copies of v. Generations count milliseconds, so it is also later than

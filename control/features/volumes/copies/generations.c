@@ -8,11 +8,7 @@
 #include "control/manager/store/restoring.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/objects/cluster.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
-
-/* These generations precede all that a leader gives, so the disks also correct a backup of an earlier level. */
-enum { MIGRATED_OLD = 1, MIGRATED_CURRENT };
 
 /* ---- two copies that claim one place ---- */
 
@@ -127,52 +123,30 @@ void generations_merge(struct store_tx *tx, struct md_volume *v, struct md_volum
 	}
 }
 
-/* ---- earlier levels ---- */
-
-void generations_migrate(struct store_tx *tx, const char *name)
-{
-	for (size_t i = 0; i < volume_get(tx, name)->copies.n; i++) {
-		const struct md_volume_copy *was = &volume_get(tx, name)->copies.v[i];
-		if (was->generation || (was->role == COPY_CURRENT && !was->services.n))
-			continue;
-
-		struct md_volume *v = volume_edit(tx, name);
-		struct md_volume_copy *c = &v->copies.v[i];
-		const struct md_volume_copy *current = md_volume_current(v);
-		/* Earlier levels let replicas run on old copies, and called any volume on the target of a move moved. */
-		if (c->role != COPY_CURRENT && (c->shared || volume_wanted_user(store_tx_base(tx), name, c->node.s)))
-			volume_copy_set(c, COPY_CURRENT);
-		else if (c->role == COPY_MOVED && (!current || current->created_at != c->created_at))
-			volume_copy_set(c, COPY_DIVERGED);
-		c->generation = c->role != COPY_CURRENT ? MIGRATED_OLD : MIGRATED_CURRENT;
-	}
-}
-
 /* ---- a restored swarm ---- */
 
 void generations_doubt(struct store_tx *tx, const char *self)
 {
 	const struct store *s = store_tx_base(tx);
-	if (store_level(s) < MD_VOLUMES_LEVEL)
-		return;
-
 	struct md_cluster *cluster = store_tx_edit(tx, STORE_CLUSTER, store_cluster(s)->meta.id);
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
 		struct md_node *e = store_tx_edit(tx, STORE_NODE, n->meta.id);
 		e->volumes_known = false;
 		e->fence.armed = e->fence.frozen = 0;
 		e->fence.silent_since = 0;
-		if (n->manager && !streq(n->meta.id, self) && store_level(s) >= MD_STAMPS_LEVEL)
+		/* A manager that has never reported may have any volume, so tasks must not pass it over. */
+		if (n->manager && !streq(n->meta.id, self) && md_node_reports_volumes(n))
 			e->lost_manager = true;
 		cluster->volumes_since = MAX(cluster->volumes_since, n->meta.created_at + 1);
 	}
 
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v) {
 		const struct md_volume_copy *heir = md_volume_heir(v);
-		if (v->chosen && store_level(s) >= MD_PROOF_LEVEL)
-			volume_edit(tx, v->name)->chosen_before = MAX(v->chosen, v->chosen_before);
-		if (v->chosen)
-			volume_edit(tx, v->name)->chosen = 0;
+		if (v->chosen) {
+			struct md_volume *edited = volume_edit(tx, v->name);
+			edited->chosen_before = MAX(v->chosen, v->chosen_before);
+			edited->chosen = 0;
+		}
 
 		/* A task may have been sent to the standby after the backup. */
 		if (heir)
@@ -219,7 +193,7 @@ static const struct md_node *find_awaited(const struct store *s, const struct md
 		bool ignored = n->lost_manager && lost == LOST_MANAGERS_IGNORED;
 		if (md_node_absent(n) && (chosen || ignored))
 			continue;
-		if (!generations_unknown(s, v, n) || n->description.level < MD_VOLUMES_LEVEL)
+		if (!generations_unknown(s, v, n) || !md_node_reports_volumes(n))
 			continue;
 		if (!spec || sched_node_matches(spec, n))
 			return n;

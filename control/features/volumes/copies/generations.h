@@ -11,8 +11,6 @@
 
 /* Takes what the disk says of a copy that is not missing. c has the fields of the last report. */
 void generations_merge(struct store_tx *tx, struct md_volume *v, struct md_volume_copy *c, const struct wire_volume *w);
-/* Gives the copies from before MD_STAMPS_LEVEL their first generations. */
-void generations_migrate(struct store_tx *tx, const char *name);
 
 /* Notes after a restore that the store may be behind the disks. self is the id of the only manager. */
 void generations_doubt(struct store_tx *tx, const char *self);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/copies/members.h"
 
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 
 const struct md_volume_copy *member_own_copy(const struct claimed_volume *cv)
@@ -71,7 +70,7 @@ void member_take_copy(struct store_tx *tx, const char *volume, const struct md_t
 {
 	const struct md_volume *known = volume_get(tx, volume);
 	const struct md_volume_copy *here = md_volume_copy_on(known, t->node.s);
-	if (store_level(store_tx_base(tx)) < MD_GATE_LEVEL || (here && (here->shared || here->role != COPY_CURRENT)))
+	if (here && (here->shared || here->role != COPY_CURRENT))
 		return;
 
 	const struct md_volume_member *earlier = NULL;

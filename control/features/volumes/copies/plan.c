@@ -9,7 +9,6 @@
 #include "control/features/volumes/copies/generations.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/objects/cluster.h"
-#include "control/model/objects/levels.h"
 #include "control/model/volumes/plugins.h"
 #include "control/model/volumes/stamp.h"
 #include "control/features/volumes/copies/members.h"
@@ -44,7 +43,7 @@ static void require(struct volume_plan *p, const struct claimed_volume *cv, cons
 		set_why(p, advice_missing(cv->tx, cv->name, host));
 
 	/* A node that is away may have made a pass after its last report. */
-	bool compares = claim_can_check(cv->tx, claim_node(cv->tx, node)) && !p->takeover;
+	bool compares = claim_can_check(claim_node(cv->tx, node)) && !p->takeover;
 	const struct md_volume_copy *ahead = compares ? md_volume_ahead(cv->v, c) : NULL;
 	if (ahead)
 		set_why(p, advice_behind(volume_word(cv->tx, cv->name), host, ahead));
@@ -83,7 +82,7 @@ static void list_unchecked_copies(struct volume_plan *p, const struct claimed_vo
 	const struct md_stamp *asked = md_stamp_named(&cv->claim->task->copies, cv->name);
 	for (size_t i = 0; i < claim_copies(cv); i++) {
 		const struct md_volume_copy *c = &cv->v->copies.v[i];
-		if (c->role != COPY_CURRENT || !c->empty || !claim_can_check(cv->tx, claim_node(cv->tx, c->node.s)))
+		if (c->role != COPY_CURRENT || !c->empty || !claim_can_check(claim_node(cv->tx, c->node.s)))
 			continue;
 		/* A copy that another service uses counts as filled, until tasks keep failing on it. */
 		if (claim_used_by_another(cv, c) && !claim_never_filled(cv, c))
@@ -294,7 +293,7 @@ static void add_use(struct volume_plan *p, const struct claimed_volume *cv, enum
 /* Do several members have this one name for a copy each? That lasts when the service is scaled to one. */
 static bool is_copy_for_each(const struct claimed_volume *cv, const struct md_volume_use *use)
 {
-	if (!use->of_member || store_level(store_tx_base(cv->tx)) < MD_GATE_LEVEL)
+	if (!use->of_member)
 		return false;
 
 	for (size_t i = 0; i < claim_copies(cv); i++)
@@ -373,7 +372,7 @@ void volume_plan_add_folders(struct volume_plan *p, const struct store_tx *tx, c
 		const struct claimed_volume cv = { tx, c, use->name, volume_get(tx, use->name) };
 		const char *home = claim_home(&cv);
 
-		/* A folder has no standby, and an older node does not move it. So it stays behind when a volume goes. */
+		/* A folder has no standby, and a move may have gone without it. So it stays behind when a volume goes. */
 		bool stays_behind = home && !streq(home, p->node.s) && has_left(p, tx, home);
 		if (!stays_behind)
 			add_use(p, &cv, use->affinity);

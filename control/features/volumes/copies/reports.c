@@ -7,7 +7,6 @@
 #include "base/core/mem.h"
 #include "base/spec/folders.h"
 #include "control/features/volumes/copies/generations.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 #include "control/model/volumes/stamp.h"
 #include "control/model/volumes/standby.h"
@@ -208,25 +207,10 @@ bool volume_reports_pending(const struct volume_reports *r)
 
 /* ---- what a node lists ---- */
 
-static bool has_stamps(const struct store_tx *tx)
-{
-	return store_level(store_tx_base(tx)) >= MD_STAMPS_LEVEL;
-}
-
-static bool has_proofs(const struct store_tx *tx)
-{
-	return store_level(store_tx_base(tx)) >= MD_PROOF_LEVEL;
-}
-
-static bool has_identities(const struct store_tx *tx)
-{
-	return store_level(store_tx_base(tx)) >= MD_IDENTITY_LEVEL;
-}
-
 /* A single file binds its service once a task has written it. Until then it counts as shared. */
-static bool is_shared(const struct store_tx *tx, const struct wire_volume *w)
+static bool is_shared(const struct wire_volume *w)
 {
-	return w->shared && !(has_identities(tx) && w->file && w->written);
+	return w->shared && !(w->file && w->written);
 }
 
 static bool same_passes(const struct md_volume_copy *c, const struct wire_volume *w)
@@ -236,48 +220,45 @@ static bool same_passes(const struct md_volume_copy *c, const struct wire_volume
 	return !c->passes.n || !memcmp(c->passes.v, w->passes.v, c->passes.n * sizeof(*c->passes.v));
 }
 
-/* Has the report a change that is stored at once from MD_STAMPS_LEVEL on? */
-static bool is_urgent_with_stamps(const struct md_volume_copy *c, const struct wire_volume *w, const struct md_node *n)
+static bool kind_differs(const struct md_volume_copy *c, const struct wire_volume *w)
 {
-	/* A new container may block the drain of a service's volume. */
-	bool new_container = c->services.n && w->containers.n > c->containers.n;
-	bool restamped = c->on_disk != w->stamp.generation && n->description.level >= MD_STAMPS_LEVEL;
-	bool standby_changed = c->taken_at != w->taken_at || c->every_ns != w->every_ns || c->failover != w->failover;
-	bool kind_changed = c->anonymous != w->anonymous || !streq(c->driver, w->driver);
-	bool first_measured = !c->used && w->used && w->size >= 0;
+	return c->anonymous != w->anonymous || c->shared != is_shared(w) || !streq(c->driver, w->driver);
+}
 
-	return c->missing || new_container || restamped || standby_changed || kind_changed || first_measured;
+static bool standby_differs(const struct md_volume_copy *c, const struct wire_volume *w)
+{
+	if (c->every_ns != w->every_ns || c->max_age_ns != w->max_age_ns || c->failover != w->failover)
+		return true;
+	return c->taken_at != w->taken_at || !same_passes(c, w);
+}
+
+static bool folder_differs(const struct md_volume_copy *c, const struct wire_volume *w)
+{
+	return c->file != w->file || c->written != w->written || c->linked != w->linked ||
+	       !streq(c->moved_from, w->moved_from);
 }
 
 /* Has the report a change that is stored at once? */
-static bool is_urgent(const struct store_tx *tx, const struct md_volume_copy *c, const struct wire_volume *w,
-                      const struct md_node *n)
+static bool is_urgent(const struct md_volume_copy *c, const struct wire_volume *w, const struct md_node *n)
 {
-	if (has_stamps(tx) && is_urgent_with_stamps(c, w, n))
+	if (!c->reported || c->missing || c->created_at != w->created_at || c->on_disk != w->stamp.generation)
 		return true;
-	if (has_proofs(tx) && (!same_passes(c, w) || c->max_age_ns != w->max_age_ns))
-		return true;
-
-	if (has_identities(tx) && (c->file != w->file || c->written != w->written || c->linked != w->linked ||
-	                           !streq(c->moved_from, w->moved_from)))
+	if (kind_differs(c, w) || standby_differs(c, w) || folder_differs(c, w))
 		return true;
 
+	/* A new container may block the drain of a service's volume. */
+	bool new_container = c->services.n && w->containers.n > c->containers.n;
 	bool filled = c->empty && !w->empty;
-	bool replaced = c->shared != is_shared(tx, w) || c->created_at != w->created_at;
 	bool renamed = !streq(c->hostname, n->description.hostname);
-	bool first_measured = c->size < 0 && w->size >= 0;
-	return !c->reported || filled || replaced || renamed || first_measured;
+	bool first_measured = w->size >= 0 && (c->size < 0 || (!c->used && w->used));
+	return new_container || filled || renamed || first_measured;
 }
 
-static int64_t size_change(const struct store_tx *tx, const struct md_volume_copy *c, const struct wire_volume *w)
+static int64_t size_change(const struct md_volume_copy *c, const struct wire_volume *w)
 {
 	if (w->size < 0)
 		return 0;
-
-	int64_t change = llabs(w->size - c->size);
-	if (has_stamps(tx))
-		change = MAX(change, llabs(w->used - c->used));
-	return change;
+	return MAX(llabs(w->size - c->size), llabs(w->used - c->used));
 }
 
 /* Returns when the report of a copy is to be stored, or INT64_MAX if it has nothing new. */
@@ -287,13 +268,13 @@ static int64_t store_time(const struct store_tx *tx, const struct wire_volume *w
 	int64_t now = store_tx_now(tx);
 
 	if (w->missing) {
-		bool known = c && c->missing && n->volumes_known && (!has_identities(tx) || c->deleted == w->deleted);
-		return has_stamps(tx) && !known ? now : INT64_MAX;
+		bool known = c && c->missing && n->volumes_known && c->deleted == w->deleted;
+		return known ? INT64_MAX : now;
 	}
-	if (!c || is_urgent(tx, c, w, n))
+	if (!c || is_urgent(c, w, n))
 		return now;
 
-	int64_t change = size_change(tx, c, w);
+	int64_t change = size_change(c, w);
 	bool doubled = change >= SIZE_STEP && w->size / 2 >= c->size;
 	if (doubled)
 		return now;
@@ -344,6 +325,21 @@ static void store_identity(struct md_volume *v, struct md_volume_copy *c, const 
 		v->made_empty = false;
 }
 
+static void store_standby(struct md_volume_copy *c, const struct wire_volume *w, int64_t now)
+{
+	if (c->taken_at != w->taken_at)
+		c->seen_at = now;
+	/* The event of a failover says how old the files are, so that stays until the switch. */
+	if (!c->takeover || w->taken_at)
+		c->taken_at = w->taken_at;
+
+	c->every_ns = w->every_ns;
+	c->max_age_ns = w->max_age_ns;
+	c->failover = w->failover;
+	c->pass = w->pass;
+	md_passes_set(&c->passes, &w->passes);
+}
+
 static void store_copy(struct store_tx *tx, const struct wire_volume *w, const struct md_node *n)
 {
 	struct md_volume *v = volume_edit(tx, w->name);
@@ -356,42 +352,23 @@ static void store_copy(struct store_tx *tx, const struct wire_volume *w, const s
 	c->empty = w->empty;
 	c->missing = w->missing;
 	c->unseen = w->missing && (c->unseen || !n->volumes_known);
-	if (has_identities(tx))
-		store_identity(v, c, w);
+	store_identity(v, c, w);
 	if (w->missing) {
 		volume_give_up_deleted(tx, w->name);
 		return;
 	}
 
-	if (has_stamps(tx) && n->description.level >= MD_STAMPS_LEVEL)
-		generations_merge(tx, v, c, w);
-	if (has_proofs(tx) && c->taken_at != w->taken_at)
-		c->seen_at = store_tx_now(tx);
+	generations_merge(tx, v, c, w);
+	store_standby(c, w, store_tx_now(tx));
 
-	if (has_stamps(tx)) {
-		c->anonymous = w->anonymous;
-		/* The event of a failover says how old the files are, so that stays until the switch. */
-		if (!c->takeover || w->taken_at)
-			c->taken_at = w->taken_at;
-		c->every_ns = w->every_ns;
-		c->failover = w->failover;
-		if (w->size >= 0)
-			c->used = w->used;
-		str_set(&c->driver, w->driver);
-	}
-
-	if (has_proofs(tx)) {
-		c->max_age_ns = w->max_age_ns;
-		c->pass = w->pass;
-		md_passes_set(&c->passes, &w->passes);
-	}
-
-	c->shared = is_shared(tx, w);
-	c->created_at = w->created_at;
+	c->anonymous = w->anonymous;
+	str_set(&c->driver, w->driver);
+	c->shared = is_shared(w);
 	c->stored_at = store_tx_now(tx);
 	/* A daemon that has just started has measured nothing. */
 	if (w->size >= 0) {
 		c->size = w->size;
+		c->used = w->used;
 		c->written_at = w->written_at;
 	}
 	strs_clear(&c->containers);
@@ -426,7 +403,7 @@ static size_t store_report(struct store_tx *tx, struct report *p, const char *no
 		e->lost_manager = false;
 	}
 
-	if (has_proofs(tx) && (n->fence.armed != p->armed || n->fence.frozen != p->frozen)) {
+	if (n->fence.armed != p->armed || n->fence.frozen != p->frozen) {
 		struct md_node *e = store_tx_edit(tx, STORE_NODE, node);
 		e->fence.armed = p->armed;
 		e->fence.frozen = p->frozen;
@@ -462,8 +439,7 @@ static bool is_gone(const struct store_tx *tx, const struct md_volume *v, const 
 		return false;
 
 	const struct md_node *n = store_tx_get(tx, STORE_NODE, c->node.s);
-	bool lists_folders =
-		MIN(n->description.level, store_level(s)) >= MD_FOLDERS_LEVEL && n->volumes_known && v->path;
+	bool lists_folders = n->volumes_known && v->path;
 	if (folder_is_name(v->name) && !c->reported && c->services.n && !lists_folders)
 		return false;
 
@@ -479,7 +455,7 @@ static bool is_awaited(const struct store_tx *tx, const struct md_volume *v, con
                        const struct report *p)
 {
 	const struct store *s = store_tx_base(tx);
-	if (!has_stamps(tx) || !c->created_at || c->shared || c->anonymous || c->accepts)
+	if (!c->created_at || c->shared || c->anonymous || c->accepts)
 		return false;
 	if (!c->on_disk)
 		return volume_is_bound(s, c);
@@ -585,18 +561,12 @@ int64_t volume_reports_store(struct volume_reports *r, struct store_tx *tx)
 		volume_reports_again(r); /* The clock was set back. */
 	r->now = now;
 
-	if (store_level(store_tx_base(tx)) < MD_VOLUMES_LEVEL)
-		r->due = INT64_MAX;
 	if (r->due > now)
 		return r->due;
 
 	CLEAN_MAP struct map compared = { 0 };
 	size_t changed = 0;
 	r->due = INT64_MAX;
-	if (r->sweep && has_stamps(tx))
-		STORE_EACH(store_tx_base(tx), STORE_VOLUME, struct md_volume, v)
-			generations_migrate(tx, v->name);
-
 	MAP_FOREACH(&r->nodes, e) {
 		struct report *p = e->value;
 		if (!store_tx_get(tx, STORE_NODE, e->key)) {

@@ -29,8 +29,5 @@ void volume_reports_sweep(struct volume_reports *r);
 /* All reports are compared with the store again, as after a refused transaction. */
 void volume_reports_again(struct volume_reports *r);
 bool volume_reports_pending(const struct volume_reports *r);
-/*
- * Stores what is due, and nothing below MD_VOLUMES_LEVEL. Returns when to call it again, or INT64_MAX if nothing is due
- * before the next report.
- */
+/* Stores what is due. Returns when to call it again, or INT64_MAX if nothing is due before the next report. */
 int64_t volume_reports_store(struct volume_reports *r, struct store_tx *tx);

@@ -7,7 +7,6 @@
 #include "control/features/volumes/folders/history.h"
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 
 #define DATA_MAX (4 * (WIRE_DATA_MAX + 1)) /* At most this many entries of a report are read. */
@@ -23,18 +22,13 @@ static bool has_bind_at(const struct md_container_spec *c, const char *target)
 	return false;
 }
 
-int folders_admit(const struct store *s, const struct md_service_spec *spec, struct mesh_err *err)
+int folders_admit(const struct md_service_spec *spec, struct mesh_err *err)
 {
 	LIST_EACH(&spec->labels, const struct str_pair, l) {
-		bool of_mount = starts_with(l->key, FOLDER_LABEL "/");
-		if (!of_mount && !streq(l->key, FOLDER_LACKS_LABEL))
+		if (!starts_with(l->key, FOLDER_LABEL "/"))
 			continue;
 
-		if (store_level(s) < (streq(l->value, FOLDER_READ_ONLY) ? MD_IDENTITY_LEVEL : MD_FOLDERS_LEVEL))
-			return mesh_fail(err, MESH_E_INVALID,
-			                 "label %.200s: needs a version of meshd that not all managers run yet",
-			                 l->key);
-		if (of_mount && !folder_label_saves(l->value) && !streq(l->value, "false"))
+		if (!folder_label_saves(l->value) && !streq(l->value, "false"))
 			return mesh_fail(err, MESH_E_INVALID,
 			                 "label %.200s: '%.100s' is none of true, false, " FOLDER_READ_ONLY, l->key,
 			                 l->value);
@@ -235,9 +229,8 @@ static bool has_binds(const struct md_container_spec *c)
 
 void folders_note(struct reconcile *rec, const struct map *disks)
 {
-	unsigned level = store_level(rec->orch->s);
 	const struct md_container_spec *c = rec->svc->spec.task.container;
-	if (level < MD_REBOOT_LEVEL || !c || (!has_binds(c) && !rec->svc->mounted_files.n))
+	if (!c || (!has_binds(c) && !rec->svc->mounted_files.n))
 		return;
 
 	/* The stored tasks count, because the views show one that has just completed as retired already. */
@@ -245,8 +238,6 @@ void folders_note(struct reconcile *rec, const struct map *disks)
 	for (size_t i = 0; i < tasks.n; i++)
 		if (history_has_come_up(tasks.v[i]))
 			note_task(rec, disks, tasks, tasks.v[i]);
-	if (level < MD_FOLDERS_LEVEL)
-		return;
 
 	if (!has_wanted_task(tasks))
 		note_idle_folders(rec, disks);
@@ -259,37 +250,4 @@ void folders_note(struct reconcile *rec, const struct map *disks)
 			note_labels(rec, t->slot);
 	}
 	note_files(rec, tasks);
-}
-
-/* ---- earlier levels ---- */
-
-static void migrate_folder(struct store_tx *tx, const struct md_node *n, const struct md_folder *f)
-{
-	CLEAN_FREE char *path = path_clean(f->path);
-	CLEAN_FREE char *name = folder_name(path);
-	const struct md_volume *v = volume_get(tx, name);
-	const struct md_volume_copy *c = md_volume_copy_on(v, n->meta.id);
-
-	/* A binding that a user has ended or changed since is not made again. */
-	bool decided = v && (v->chosen || md_volume_copy_of(v, f->service));
-	if (decided && !c)
-		return;
-
-	volume_add_folder(tx, &(struct md_volume_use){ .name = name, .path = path }, n);
-	if (!decided)
-		volume_bind(tx, name, f->service, n);
-}
-
-void folders_migrate(struct store_tx *tx)
-{
-	const struct store *s = store_tx_base(tx);
-	STORE_EACH(s, STORE_NODE, struct md_node, n) {
-		LIST_EACH(&n->folders, const struct md_folder, f)
-			migrate_folder(tx, n, f);
-		if (!n->folders.n || store_level(s) < MD_FOLDERS_LEVEL)
-			continue;
-
-		struct md_node *edited = store_tx_edit(tx, STORE_NODE, n->meta.id);
-		sch_list_clear(&md_folder_schema, &edited->folders);
-	}
 }

@@ -11,12 +11,10 @@
 #include "control/model/wire/wire.h"
 
 /* Checks the labels by which a service asks for backups of its bind mounts. */
-int folders_admit(const struct store *s, const struct md_service_spec *spec, struct mesh_err *err) MESH_MUST_CHECK;
+int folders_admit(const struct md_service_spec *spec, struct mesh_err *err) MESH_MUST_CHECK;
 /* Adds a warning for each such label that names no bind mount. */
 void folders_warn(const struct md_service_spec *spec, struct str_list *warnings);
 /* Stores the folders and the mounted files with which the service's tasks run. disks comes from volumes_disks. */
 void folders_note(struct reconcile *rec, const struct map *disks);
 /* Has the services checked whose folders are new in a node's report. was may be NULL. */
 void folders_report(struct orch *orch, const struct wire_volumes *was, const struct wire_volumes *is);
-/* Makes volumes of the bindings that earlier levels have in the nodes. Those stay as long as an older manager may lead. */
-void folders_migrate(struct store_tx *tx);

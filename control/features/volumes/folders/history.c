@@ -7,7 +7,6 @@
 #include "base/spec/folders.h"
 #include "base/text/path.h"
 #include "control/model/labels/labels.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 
 #define REMOVED_MAX 16 /* A volume keeps the records of so many removed services. */
@@ -138,7 +137,7 @@ static void note_mount(struct store_tx *tx, const struct md_service *svc, struct
 void history_note(struct reconcile *rec)
 {
 	const struct md_service *svc = rec->svc;
-	if (store_level(rec->orch->s) < MD_IDENTITY_LEVEL || !svc->spec.task.container)
+	if (!svc->spec.task.container)
 		return;
 
 	/* A named volume has its name, so only its stack is of interest. */

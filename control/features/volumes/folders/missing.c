@@ -5,7 +5,6 @@
 #include "base/spec/folders.h"
 #include "control/features/volumes/copies/advice.h"
 #include "control/features/volumes/folders/history.h"
-#include "control/model/objects/levels.h"
 
 bool missing_starts_afresh(const struct store *s, const struct md_volume *v, bool deleted)
 {
@@ -17,8 +16,7 @@ static bool accept_copy(struct store_tx *tx, const struct md_service *svc, const
                         const struct md_volume_copy *c)
 {
 	const struct md_node *n = claim_node(tx, c->node.s);
-	if (!c->missing || c->unseen || c->role != COPY_CURRENT || !claim_can_check(tx, n) ||
-	    n->description.level < MD_IDENTITY_LEVEL)
+	if (!c->missing || c->unseen || c->role != COPY_CURRENT || !claim_can_check(n))
 		return false;
 	if (c->accepts)
 		return true;
@@ -35,8 +33,6 @@ bool missing_accept(struct store_tx *tx, const struct md_service *svc, const str
 {
 	CLEAN_STRS struct str_list names = { 0 };
 	bool waits = false;
-	if (store_level(store_tx_base(tx)) < MD_IDENTITY_LEVEL)
-		return false;
 
 	md_task_binds(t, MD_MOUNTS_ALL, &names);
 	for (size_t i = 0; i < names.n; i++)

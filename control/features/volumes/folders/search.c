@@ -4,7 +4,6 @@
 #include "base/core/mem.h"
 #include "base/text/path.h"
 #include "control/manager/scheduler/scheduler.h"
-#include "control/model/objects/levels.h"
 
 bool search_are_nested(const struct md_volume *a, const struct md_volume *b)
 {
@@ -29,8 +28,7 @@ bool search_is_better(const struct wire_path *a, const struct wire_path *b)
 
 static bool is_asked(const struct md_node *n, const struct md_task *t)
 {
-	return n->status.state == MD_NODE_READY && n->description.level >= MD_IDENTITY_LEVEL &&
-	       sched_node_matches(&t->spec, n);
+	return n->status.state == MD_NODE_READY && sched_node_matches(&t->spec, n);
 }
 
 /* Returns the node's answer for the folder, or for one around it or inside it that is looked for too. */
@@ -165,9 +163,6 @@ static void search_folder(struct folder_search *x, const struct volume_claim *c,
 void search_folders(struct folder_search *x, const struct volume_claim *c)
 {
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
-	if (store_level(store_tx_base(x->tx)) < MD_IDENTITY_LEVEL)
-		return;
-
 	volume_add_task_folders(x->tx, c->service, c->task, &uses);
 	LIST_EACH(&uses.use, const struct md_volume_use, use)
 		search_folder(x, c, use);

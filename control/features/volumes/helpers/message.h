@@ -21,7 +21,7 @@
 
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "messages are structs as they are in memory");
 
-#define MESSAGE_VERSION 2      /* A receiver of version 1 lacks ENTRY_ADOPT. */
+#define MESSAGE_VERSION 2
 #define MESSAGE_MAX (1u << 20) /* No body has more bytes. */
 #define MESSAGE_TOKEN 16
 

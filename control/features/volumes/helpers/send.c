@@ -36,7 +36,6 @@ static struct {
 	uint8_t secret[16];
 	bool still;
 	bool leaves_settled;
-	bool receiver_adopts; /* The receiver knows ENTRY_ADOPT. */
 } pass;
 
 /* ---- the index ---- */
@@ -320,7 +319,7 @@ static void send_file(int found, const char *name, const struct stat *st, struct
 	}
 
 	/* A file that is new to the pool may be known by its path. Only a regular file is changed in place. */
-	if (!old && pooled && pass.receiver_adopts)
+	if (!old && pooled)
 		old = index_get(&pass.old, path);
 	if (old && (!regular || old->size < 0))
 		old = NULL;
@@ -395,9 +394,8 @@ static void begin_pass(int work, int top, struct pass *last)
 
 	struct message m;
 	channel_get(&m);
-	if (m.type != MESSAGE_HELLO || !m.hello.version)
+	if (m.type != MESSAGE_HELLO || m.hello.version < MESSAGE_VERSION)
 		channel_refuse();
-	pass.receiver_adopts = m.hello.version > 1;
 
 	bool has_last = pass_take(work, last);
 	bool scan = !has_last || memcmp(last->token, m.hello.token, MESSAGE_TOKEN);

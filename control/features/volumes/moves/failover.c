@@ -5,7 +5,6 @@
 #include "control/features/volumes/moves/fences.h"
 #include "control/manager/store/notices.h"
 #include "control/model/nodes/reboot.h"
-#include "control/model/objects/levels.h"
 #include "control/model/volumes/standby.h"
 
 static struct md_volume_copy *edit_copy(struct store_tx *tx, const char *name, const char *node)
@@ -26,7 +25,7 @@ int failover_check_setup(const struct store_tx *tx, const struct standby_set *se
 		return mesh_fail(err, MESH_E_CONFLICT, "a node that was removed may still run its tasks");
 
 	for (size_t i = 0; i < set->group.volumes.n; i++)
-		if (fence_check(store_tx_base(tx), n, set->group.volumes.v[i], err))
+		if (fence_check(n, set->group.volumes.v[i], err))
 			return MESH_E_CONFLICT;
 	return 0;
 }
@@ -271,9 +270,6 @@ void failover_follow(struct mover *mv)
 
 static void note_reason(struct store_tx *tx, const struct standby_set *set, const char *reason)
 {
-	if (store_level(store_tx_base(tx)) < MD_PROOF_LEVEL)
-		return;
-
 	for (size_t i = 0; i < set->group.volumes.n; i++) {
 		const char *name = set->group.volumes.v[i];
 		if (!streq(md_volume_current(volume_get(tx, name))->no_failover, reason))

@@ -3,7 +3,6 @@
 
 #include "control/features/volumes/copies/generations.h"
 #include "control/manager/orchestrator/tasks/lost.h"
-#include "control/model/objects/levels.h"
 
 static bool is_armed(const struct md_fence *f)
 {
@@ -45,15 +44,8 @@ void fences_judge(struct mover *mv)
 	}
 }
 
-int fence_check(const struct store *s, const struct md_node *n, const char *volume, struct mesh_err *err)
+int fence_check(const struct md_node *n, const char *volume, struct mesh_err *err)
 {
-	if (store_level(s) < MD_PROOF_LEVEL)
-		return mesh_fail(err, MESH_E_CONFLICT, "not all managers run this version");
-	if (n->description.level < MD_PROOF_LEVEL)
-		return mesh_fail(err, MESH_E_CONFLICT,
-		                 "%s runs a version that does not freeze its tasks when it is cut off",
-		                 md_node_name(n));
-
 	if (!n->fence.witnesses.n)
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "it takes two other nodes that are up to tell the loss of %s from a cut link",
@@ -107,7 +99,7 @@ static void update_fence(struct store_tx *tx, const struct md_node *n, const str
 
 	CLEAN_STRS struct str_list volumes = { 0 };
 	CLEAN_STRS struct str_list witnesses = { 0 };
-	if (wanted && n->description.level >= MD_PROOF_LEVEL)
+	if (wanted)
 		choose_witnesses(tx, n, &witnesses);
 	if (witnesses.n)
 		strs_add_all(&volumes, wanted);
@@ -132,9 +124,6 @@ static void update_fence(struct store_tx *tx, const struct md_node *n, const str
 
 void fences_order(struct store_tx *tx, const struct map *wanted)
 {
-	if (store_level(store_tx_base(tx)) < MD_PROOF_LEVEL)
-		return;
-
 	STORE_EACH(store_tx_base(tx), STORE_NODE, struct md_node, stored) {
 		const struct md_node *n = store_tx_get(tx, STORE_NODE, stored->meta.id);
 		if (n)

@@ -12,7 +12,6 @@
 #include "control/manager/scheduler/scheduler.h"
 #include "control/model/volumes/plugins.h"
 #include "control/model/labels/pod.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
 #include "control/model/labels/slots.h"
@@ -37,7 +36,7 @@ static int64_t bytes_of(const struct md_volume_copy *c)
 	if (!c)
 		return 0;
 
-	/* An earlier release reports only the size of the files. */
+	/* The size of the files stands in until the node has measured their blocks. */
 	int64_t bytes = c->used ? c->used : MAX(c->size, 0);
 	return MIN(bytes, BYTES_MAX);
 }
@@ -299,15 +298,11 @@ static int refuse_nested(const char *inner, const char *outer, struct mesh_err *
 	                 inner, outer);
 }
 
-static int check_folder(const struct move_group *g, const struct store_tx *tx, const char *name,
-                        const struct md_node *from, struct mesh_err *err)
+static int check_folder(const struct move_group *g, const struct store_tx *tx, const char *name, struct mesh_err *err)
 {
 	const char *path = volume_get(tx, name)->path;
-	if (!path || from->description.level < MD_FOLDERS_LEVEL)
-		return mesh_fail(
-			err, MESH_E_CONFLICT,
-			"a folder can move when node %s and all managers run this version, and a service mounts it",
-			md_node_name(from));
+	if (!path)
+		return mesh_fail(err, MESH_E_CONFLICT, "a folder can move when a service mounts it");
 
 	/* The other folder may belong to tasks that stay, and a move back would replace its files. */
 	STORE_EACH(store_tx_base(tx), STORE_VOLUME, struct md_volume, other) {
@@ -329,17 +324,10 @@ int move_group_check(const struct move_group *g, const struct store_tx *tx, stru
 	if (!from)
 		return mesh_fail(err, MESH_E_CONFLICT, "the node that has it was removed from the swarm");
 
-	const char *host = from->description.hostname;
-	if (store_level(store_tx_base(tx)) < MD_STAMPS_LEVEL)
-		return mesh_fail(err, MESH_E_CONFLICT, "volumes can move when all managers run this version");
-	if (from->description.level < MD_STAMPS_LEVEL)
-		return mesh_fail(err, MESH_E_CONFLICT,
-		                 "node %s runs a version that cannot check copies of volumes: upgrade it", host);
-
 	for (size_t i = 0; i < g->volumes.n; i++) {
 		int rc = check_source_copy(tx, g->volumes.v[i], from, err);
 		if (!rc && folder_is_name(g->volumes.v[i]))
-			rc = check_folder(g, tx, g->volumes.v[i], from, err);
+			rc = check_folder(g, tx, g->volumes.v[i], err);
 		if (rc)
 			return rc;
 	}
@@ -349,7 +337,7 @@ int move_group_check(const struct move_group *g, const struct store_tx *tx, stru
 		if (device)
 			return mesh_fail(err, MESH_E_CONFLICT,
 			                 "service %s has a volume on %s of node %s, which only you can bring elsewhere",
-			                 s->service->spec.name, device, host);
+			                 s->service->spec.name, device, from->description.hostname);
 	}
 	return 0;
 }
@@ -380,16 +368,6 @@ static int check_target_copy(const struct md_volume *v, const char *from, const 
                              struct mesh_err *err)
 {
 	const struct md_volume_copy *c = md_volume_copy_on(v, to->meta.id);
-	const struct md_volume_copy *source = md_volume_copy_on(v, from);
-	unsigned needed = source && source->file ? MD_IDENTITY_LEVEL : MD_FOLDERS_LEVEL;
-	if (v && v->path && to->description.level < needed)
-		return mesh_fail(err, MESH_E_CONFLICT, "node %s runs a version that cannot take folder %s: upgrade it",
-		                 to->description.hostname, v->path);
-	if (to->description.level < MD_PROOF_LEVEL && md_volume_follower(v, md_volume_copy_on(v, from)))
-		return mesh_fail(err, MESH_E_CONFLICT,
-		                 "node %s runs a version that cannot stamp the passes of volume %s: upgrade it",
-		                 to->description.hostname, v->name);
-
 	if (!c || is_earlier_state(c, md_volume_copy_on(v, from)))
 		return 0;
 	if (!c->shared && !md_volume_copy_has_data(c))
@@ -425,9 +403,6 @@ int move_group_fits(const struct move_group *g, const struct store_tx *tx, const
 	if (md_node_available(to) != MD_AVAIL_ACTIVE)
 		return mesh_fail(err, MESH_E_CONFLICT, "node %s takes no tasks: its availability is %s", host,
 		                 md_availability_names.names[md_node_available(to)]);
-	if (to->description.level < MD_STAMPS_LEVEL)
-		return mesh_fail(err, MESH_E_CONFLICT,
-		                 "node %s runs a version that cannot check copies of volumes: upgrade it", host);
 	if (!to->volumes_known)
 		return mesh_fail(err, MESH_E_CONFLICT, "node %s has not listed its volumes yet", host);
 

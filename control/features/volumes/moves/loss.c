@@ -6,7 +6,6 @@
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/moves/group.h"
 #include "control/model/objects/cluster.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
 
@@ -170,7 +169,7 @@ static void add_folders(struct inquiry *q)
 static void add_mounts(struct inquiry *q, const struct md_task *t)
 {
 	bool alive = !md_task_ended(t) || t->status.state == MD_TASK_ORPHANED;
-	bool lists_binds = !q->unseen && q->disk && q->node->description.level >= MD_PROOF_LEVEL;
+	bool lists_binds = !q->unseen && q->disk;
 	if (!t->spec.container || md_task_standalone(t))
 		return;
 
@@ -208,18 +207,13 @@ static bool has_second_copy(const struct inquiry *q, const char *id)
 	return false;
 }
 
-static void add_container(struct inquiry *q, const char *name)
-{
-	add_plain(q, LOSS_CONTAINER, name, xasprintf("it has the standalone container %.100s", name));
-}
-
 static void add_data(struct inquiry *q, const struct wire_data *d)
 {
 	const char *name = d->name ?: "";
 
 	switch (d->kind) {
 	case WIRE_CONTAINER:
-		add_container(q, name);
+		add_plain(q, LOSS_CONTAINER, name, xasprintf("it has the standalone container %.100s", name));
 		break;
 	case WIRE_LOOSE_VOLUME:
 		add_volume(q, LOSS_VOLUME, name, -1);
@@ -275,13 +269,9 @@ void loss_of_node(const struct evidence *e, const struct md_node *n, struct loss
 		add_folders(&q);
 	}
 
-	if (q.disk) {
-		/* An earlier release names only this one container. */
-		if (q.disk->standalone)
-			add_container(&q, q.disk->standalone);
+	if (q.disk)
 		LIST_EACH(&q.disk->data, const struct wire_data, d)
 			add_data(&q, d);
-	}
 
 	add_doubts(&q);
 }

@@ -24,7 +24,6 @@
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/model/labels/stateful.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
 #include "control/manager/orchestrator/gate/stop.h"
@@ -101,10 +100,7 @@ static void pass_begin(struct run *r)
 
 	for (size_t i = 0; i < m->volumes.n; i++) {
 		uint64_t next = volume_next_generation(r->mv->tx, volume_get(r->mv->tx, m->volumes.v[i]));
-		/* The generation stays 0 as long as the store has no stamps. */
-		if (m->generation)
-			m->generation++;
-		m->generation = MAX(m->generation, next);
+		m->generation = MAX(m->generation + 1, next);
 	}
 
 	m->passed = false;
@@ -395,9 +391,8 @@ static const struct md_task *add_successor(struct run *r, const struct md_servic
 {
 	struct md_task *t = orch_new_task(r->mv->orch, s, slot, r->m->to.s, MD_TASK_READY);
 	mesh_id_set(t->move, r->m->meta.id);
-	if (store_level(r->mv->s) >= MD_STAMPS_LEVEL)
-		for (size_t i = 0; i < r->m->volumes.n; i++)
-			LIST_ADD(&t->copies)->name = xstrdup(r->m->volumes.v[i]);
+	for (size_t i = 0; i < r->m->volumes.n; i++)
+		LIST_ADD(&t->copies)->name = xstrdup(r->m->volumes.v[i]);
 
 	vec_push(&r->successors, t);
 	return t;

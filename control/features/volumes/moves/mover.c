@@ -108,7 +108,7 @@ void mover_begin(struct mover *mv, struct store_tx *tx)
 		vec_push(&mv->ids, id);
 	}
 
-	if (mv->drains && store_level(mv->s) >= MD_MOVES_LEVEL)
+	if (mv->drains)
 		drain_decide(mv);
 	mv->drains = false;
 }

@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/moves/orders.h"
 
-#include <sys/param.h>
-
 #include "base/core/mem.h"
 #include "base/spec/folders.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/moves/fences.h"
 #include "control/features/volumes/moves/group.h"
 #include "control/features/volumes/moves/standby.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 
 static struct wire_moves *list_of(struct map *orders, const char *node)
@@ -20,12 +17,6 @@ static struct wire_moves *list_of(struct map *orders, const char *node)
 		map_put(orders, node, l);
 	}
 	return l;
-}
-
-static bool counts_passes(const struct store *s, const char *node)
-{
-	const struct md_node *n = store_get(s, STORE_NODE, node);
-	return n && MIN(n->description.level, store_level(s)) >= MD_PROOF_LEVEL;
 }
 
 static void add_order(struct wire_moves *l, const struct store *s, const struct md_move *m, const struct md_node *from,
@@ -39,12 +30,10 @@ static void add_order(struct wire_moves *l, const struct store *s, const struct 
 		               .pass = m->pass,
 		               .last = m->state == MD_MOVE_FINISHING };
 	mesh_id_set(o.id, m->meta.id);
-	o.counted = o.last && counts_passes(s, m->from.s) && counts_passes(s, m->to.s);
+	o.counted = o.last;
 
 	struct wire_move *made = LIST_ADD(&l->moves);
 	sch_copy(&wire_move_schema, made, &o);
-	if (!m->generation)
-		return;
 
 	for (size_t i = 0; i < m->volumes.n; i++) {
 		const char *name = m->volumes.v[i];
@@ -85,7 +74,7 @@ static bool is_kept(const struct store *s, const struct md_volume *v, const stru
 }
 
 /* Returns the order that the standbys of one group share, and adds it if the list lacks it. */
-static struct wire_move *standby_order(struct wire_moves *l, const struct store *s, const struct md_volume_copy *source,
+static struct wire_move *standby_order(struct wire_moves *l, const struct md_volume_copy *source,
                                        const struct md_volume_copy *standby)
 {
 	char id[MESH_ID_LEN + 1];
@@ -100,9 +89,9 @@ static struct wire_move *standby_order(struct wire_moves *l, const struct store 
 		.to = standby->node,
 		.pass = 1,
 		.every_ns = standby->refresh_ns,
+		.counted = true,
 	};
 	mesh_id_set(o->id, id);
-	o->counted = counts_passes(s, source->node.s) && counts_passes(s, standby->node.s);
 	return o;
 }
 
@@ -119,7 +108,7 @@ static void add_standby(struct map *orders, const struct store *s, const struct 
 
 	const char *nodes[] = { source->node.s, c->node.s };
 	for (size_t i = 0; i < ARRAY_SIZE(nodes); i++) {
-		struct wire_move *o = standby_order(list_of(orders, nodes[i]), s, source, c);
+		struct wire_move *o = standby_order(list_of(orders, nodes[i]), source, c);
 		strs_add(&o->volumes, v->name);
 		volume_stamp_add(&o->sent, s, v->name, source);
 		volume_stamp_add(&o->received, s, v->name, c);
@@ -156,15 +145,11 @@ static void add_stamp(struct map *orders, const struct store *s, const struct md
 
 /*
  * The description of a missing folder may be on a disk that comes late, and a new one would outdate it. So the folder
- * waits for that disk, or for the owner's choice. Earlier levels have no such choice.
+ * waits for that disk, or for the owner's choice.
  */
-static bool needs_description(const struct store *s, const struct md_volume_copy *c)
+static bool needs_description(const struct md_volume_copy *c)
 {
-	if (!c->reported || c->unseen)
-		return true;
-
-	const struct md_node *n = store_get(s, STORE_NODE, c->node.s);
-	return c->missing && n && MIN(n->description.level, store_level(s)) < MD_IDENTITY_LEVEL;
+	return !c->reported || c->unseen;
 }
 
 static void add_copy(struct map *orders, const struct store *s, const struct md_volume *v,
@@ -177,7 +162,7 @@ static void add_copy(struct map *orders, const struct store *s, const struct md_
 	if (may_be_last(s, v, c))
 		strs_add(&list_of(orders, c->node.s)->last, v->name);
 
-	if (v->path && c->role == COPY_CURRENT && needs_description(s, c))
+	if (v->path && c->role == COPY_CURRENT && needs_description(c))
 		strs_add(&list_of(orders, c->node.s)->folders, v->path);
 
 	add_stamp(orders, s, v, c);
@@ -194,8 +179,7 @@ static void add_looks(struct map *orders, const struct store *s, const struct md
 		return;
 
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
-		if (n->description.level >= MD_IDENTITY_LEVEL)
-			strs_add(&list_of(orders, n->meta.id)->looks, v->path);
+		strs_add(&list_of(orders, n->meta.id)->looks, v->path);
 }
 
 static void add_move(struct map *orders, const struct store *s, const struct md_move *m)
@@ -248,8 +232,7 @@ static bool node_change_matters(const struct md_node *was, const struct md_node 
 		!streq(was->status.addr, is->status.addr) || !streq(md_node_data_path(was), md_node_data_path(is));
 	bool fence_changed = was->fence.generation != is->fence.generation || was->fence.armed != is->fence.armed ||
 	                     was->fence.frozen != is->fence.frozen;
-	bool state_changed = was->description.level != is->description.level || was->status.state != is->status.state ||
-	                     was->volumes_known != is->volumes_known;
+	bool state_changed = was->status.state != is->status.state || was->volumes_known != is->volumes_known;
 	return addr_changed || fence_changed || state_changed;
 }
 

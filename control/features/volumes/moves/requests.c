@@ -3,7 +3,6 @@
 
 #include "base/core/mem.h"
 #include "control/features/volumes/copies/copies.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 #include "control/model/volumes/plugins.h"
 
@@ -139,9 +138,6 @@ int move_request(struct store_tx *tx, const char *volume, const char *from, cons
                  char id[MESH_ID_LEN + 1], struct mesh_err *err)
 {
 	const struct store *s = store_tx_base(tx);
-	if (store_level(s) < MD_STAMPS_LEVEL)
-		return mesh_fail(err, MESH_E_CONFLICT, "volumes can move when all managers run this version");
-
 	const struct md_volume *v = volume_get(tx, volume);
 	const struct md_volume_copy *c = from ? md_volume_copy_on(v, from) : md_volume_current(v);
 	const struct md_move *open = move_of(s, volume);

@@ -5,7 +5,6 @@
 #include "control/features/volumes/moves/failover.h"
 #include "control/features/volumes/moves/fences.h"
 #include "control/model/nodes/reboot.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 
 #define ERRORS_MAX 4096
@@ -76,7 +75,7 @@ static bool is_plain_local(const struct md_driver *d)
 	return local && !d->options.n;
 }
 
-static int admit_mount(const struct store *s, const struct md_mount *m, struct mesh_err *err)
+static int admit_mount(const struct md_mount *m, struct mesh_err *err)
 {
 	struct md_standby wish;
 	if (md_standby_parse(&m->volume->labels, &wish, err))
@@ -87,16 +86,10 @@ static int admit_mount(const struct store *s, const struct md_mount *m, struct m
 	if (!m->source || !*m->source || !is_plain_local(m->volume->driver))
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "only a named volume of the driver local without options can have a standby");
-	if (store_level(s) < MD_STAMPS_LEVEL)
-		return mesh_fail(err, MESH_E_CONFLICT, "standbys are kept when all managers run this version");
-	if (wish.max_age_ns && store_level(s) < MD_PROOF_LEVEL)
-		return mesh_fail(err, MESH_E_CONFLICT,
-		                 "label " MD_LABEL_COPIES_MAX_AGE " takes effect when all managers run this version");
 	return 0;
 }
 
-int standby_admit(const struct store *s, const struct md_service_spec *spec, const struct md_service *old,
-                  struct mesh_err *err)
+int standby_admit(const struct md_service_spec *spec, const struct md_service *old, struct mesh_err *err)
 {
 	const struct md_container_spec *c = spec->task.container;
 	if (!c)
@@ -109,7 +102,7 @@ int standby_admit(const struct store *s, const struct md_service_spec *spec, con
 		if (!m->volume || same)
 			continue;
 
-		int rc = admit_mount(s, m, err);
+		int rc = admit_mount(m, err);
 		if (rc)
 			return mesh_wrap(err, rc, "volume %.200s", m->source && *m->source ? m->source : m->target);
 	}
@@ -502,7 +495,7 @@ void standbys_step(struct standbys *b, struct mover *mv)
 
 	fences_judge(mv);
 	failover_follow(mv);
-	if (store_count(mv->s, STORE_VOLUME) && store_level(mv->s) >= MD_STAMPS_LEVEL) {
+	if (store_count(mv->s, STORE_VOLUME)) {
 		find_labelled(mv->s, &step.labelled);
 		STORE_EACH(mv->s, STORE_VOLUME, struct md_volume, stored) {
 			const struct md_volume *v = store_tx_get(step.tx, STORE_VOLUME, stored->meta.id);

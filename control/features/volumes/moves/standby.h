@@ -36,5 +36,5 @@ void standby_each_wish(const struct store *s,
  */
 int standby_check(const struct store_tx *tx, const struct md_volume *v, struct mesh_err *err) MESH_MUST_CHECK;
 /* Checks the labels of a spec's volumes. Those that old has already are from before they had a meaning. */
-int standby_admit(const struct store *s, const struct md_service_spec *spec, const struct md_service *old,
+int standby_admit(const struct md_service_spec *spec, const struct md_service *old,
                   struct mesh_err *err) MESH_MUST_CHECK;

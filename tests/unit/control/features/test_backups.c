@@ -6,8 +6,8 @@
 #include "control/features/backups/targets.h"
 #include "control/features/volumes/copies/copies.h"
 #include "control/manager/store/restoring.h"
+#include "control/migrate/conversions.h"
 #include "control/model/nodes/reboot.h"
-#include "control/model/objects/levels.h"
 #include "control/model/wire/wire.h"
 #include "control/why/inquiry.h"
 #include "tests/support/orch_services.h"
@@ -23,9 +23,9 @@
 static void begin(struct world *w)
 {
 	world_open(w, 1);
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = MD_BACKUP_LEVEL);
+	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = store_level_known);
 	WORLD_EDIT(w, STORE_NODE, world_node(w, "n0")->meta.id, struct md_node, n,
-	           n->spec.availability = MD_AVAIL_DRAIN);
+	           (n->spec.availability = MD_AVAIL_DRAIN, n->volumes_known = true));
 }
 
 /* ---- runs ---- */
@@ -104,7 +104,6 @@ static void a_drill_lasts_until_its_owner_ends_it(void **state)
 	struct world w;
 	(void)state;
 	begin(&w);
-	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = MD_FOLDERS_LEVEL);
 	assert_int_equal(configure(&w, "/first"), 0);
 	WORLD_EDIT(&w, STORE_BACKUP, MD_BACKUP_ID, struct md_backup, b, {
 		b->status.paused = b->status.drill = b->status.asked = true;
@@ -321,13 +320,11 @@ static void report_arrival(struct world *w, const char *volume, node_id from, en
 static node_id begin_recovery(struct world *w)
 {
 	begin(w);
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = MD_IDENTITY_LEVEL);
 	node_id a = add_node(w, "a", MD_NODE_READY);
 	add_copy(w, "rows", a, COPY_CURRENT);
 	IN_TX(w, volume_copy_edit(volume_edit(tx, "rows"), a.s)->created_at = 7);
 	IN_TX(w, restoring_begin(tx, BACKUP));
-	WORLD_EDIT(w, STORE_NODE, a.s, struct md_node, n,
-	           (restoring_pause(n), n->description.level = MD_IDENTITY_LEVEL));
+	WORLD_EDIT(w, STORE_NODE, a.s, struct md_node, n, restoring_pause(n));
 	return a;
 }
 
@@ -409,16 +406,15 @@ static void tasks_wait_for_the_decision_about_their_volume(void **state)
 	world_close(&w);
 }
 
-static void an_unfinished_restore_of_the_last_release_is_stored(void **state)
+static void an_unfinished_restore_of_version_0_4_is_stored(void **state)
 {
 	struct world w;
 	(void)state;
 	begin(&w);
 	assert_int_equal(configure(&w, "/backups"), 0);
-	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = MD_IDENTITY_LEVEL);
 	WORLD_EDIT(&w, STORE_BACKUP, MD_BACKUP_ID, struct md_backup, b, b->status.restored_from = xstrdup(BACKUP));
 	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n0")->meta.id, struct md_node, n, restoring_pause(n));
-	IN_TX(&w, restore_migrate(tx));
+	IN_TX(&w, migrate_restore(tx));
 	assert_true(restore_blocks_backups(w.s));
 	assert_string_equal(restoring_get(w.s)->backup, BACKUP);
 	world_close(&w);
@@ -501,7 +497,7 @@ int main(void)
 		cmocka_unit_test(only_own_data_that_is_not_older_stands_in),
 		cmocka_unit_test(a_restore_is_unfinished_until_all_has_arrived),
 		cmocka_unit_test(tasks_wait_for_the_decision_about_their_volume),
-		cmocka_unit_test(an_unfinished_restore_of_the_last_release_is_stored),
+		cmocka_unit_test(an_unfinished_restore_of_version_0_4_is_stored),
 		cmocka_unit_test(a_worker_names_only_an_image_whose_services_it_has_run),
 		cmocka_unit_test(advice_names_a_former_node_by_its_id),
 		cmocka_unit_test(a_drill_lasts_until_its_owner_ends_it),

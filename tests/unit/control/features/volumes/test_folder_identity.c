@@ -32,7 +32,7 @@ static void lists(struct world *w, struct wire_volume v)
 /* Only n1 has files at the path. */
 static void db_on_n1(struct world *w, bool written)
 {
-	cluster(w, MD_IDENTITY_LEVEL);
+	cluster(w);
 	world_add_service(w, "db", 1, saved);
 	run(w);
 	answer(w, "n0", 0);
@@ -68,7 +68,7 @@ static void all_nodes_are_asked_before_a_folder_is_made(void **state)
 {
 	struct world w;
 	(void)state;
-	cluster(&w, MD_IDENTITY_LEVEL);
+	cluster(&w);
 	world_add_service(&w, "db", 1, saved);
 	run(&w);
 	answer(&w, "n0", 1);
@@ -81,15 +81,15 @@ static void all_nodes_are_asked_before_a_folder_is_made(void **state)
 	world_close(&w);
 }
 
-static void a_node_that_is_down_or_older_is_not_awaited(void **state)
+static void a_node_that_is_down_is_not_awaited(void **state)
 {
 	struct world w;
 	(void)state;
-	cluster(&w, MD_IDENTITY_LEVEL);
-	NODE_EDIT(&w, "n0", n->description.level = MD_IDENTITY_LEVEL - 1);
+	cluster(&w);
 	node_is(&w, "n2", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
 	world_add_service(&w, "db", 1, saved);
 	run(&w);
+	answer(&w, "n0", 0);
 	answer(&w, "n1", 1);
 	assert_string_equal(where(&w, "db"), "n1");
 	world_close(&w);
@@ -106,7 +106,7 @@ static void nested_folders_are_placed_together(void **state)
 	struct wire_path looks[] = { { .path = (char *)"/p/data" }, { .path = (char *)"/p/data/uploads" } };
 	struct world w;
 	(void)state;
-	cluster(&w, MD_IDENTITY_LEVEL);
+	cluster(&w);
 	for (char name[] = "n0"; name[1] < '3'; name[1]++)
 		say(&w, name, &(struct wire_volumes){ .paths = { looks, ARRAY_SIZE(looks) } });
 
@@ -218,7 +218,7 @@ static void an_external_volume_that_no_node_has_is_named(void **state)
 	struct wire_volume volumes[] = { { .name = (char *)"blog_pgdata" }, { .name = (char *)"uploads" } };
 	CLEAN_STRS struct str_list warnings = { 0 };
 	(void)state;
-	cluster(&w, MD_IDENTITY_LEVEL);
+	cluster(&w);
 	world_add_service(&w, "db", 0, external);
 	say(&w, "n0", &(struct wire_volumes){ 0 });
 	say(&w, "n1", &(struct wire_volumes){ .volumes = { volumes, ARRAY_SIZE(volumes) } });
@@ -244,7 +244,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(all_nodes_are_asked_before_a_folder_is_made),
-		cmocka_unit_test(a_node_that_is_down_or_older_is_not_awaited),
+		cmocka_unit_test(a_node_that_is_down_is_not_awaited),
 		cmocka_unit_test(nested_folders_are_placed_together),
 		cmocka_unit_test(written_data_is_kept_or_followed),
 		cmocka_unit_test(unwritten_files_follow_the_stack_file),

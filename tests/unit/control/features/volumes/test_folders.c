@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A folder is a volume that has a path: its tasks stay with it, and with each other. */
 #include "tests/support/folder_world.h"
+#include "tests/support/migrate_world.h"
 
 #include "base/spec/folders.h"
 #include "base/spec/shipped.h"
@@ -10,7 +11,7 @@
 #include "control/features/volumes/moves/group.h"
 #include "control/manager/orchestrator/services/rebalance.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
-#include "control/model/objects/levels.h"
+#include "control/migrate/conversions.h"
 #include "control/model/volumes/volumes.h"
 
 #define WAITS "waits for folder /p/data on n1, which "
@@ -94,9 +95,19 @@ static void no_labels(struct md_service_spec *s)
 
 /* ---- the cluster ---- */
 
+/* All nodes say that they have nothing at the folder's path. */
+static void cluster_without_files(struct world *w)
+{
+	struct wire_path look = { .path = (char *)"/p/data" };
+	cluster(w);
+	for (char name[] = "n0"; name[1] < '3'; name[1]++)
+		volumes_report(w->b, world_node(w, name)->meta.id, &(struct wire_volumes){ .paths = { &look, 1 } });
+	run(w);
+}
+
 static void db_on_n1(struct world *w, uint64_t replicas, void (*set)(struct md_service_spec *))
 {
-	cluster(w, MD_FOLDERS_LEVEL);
+	cluster(w);
 	start_on_n1(w, replicas, set);
 }
 
@@ -277,61 +288,59 @@ static void a_report_binds_a_task_from_before_the_upgrade(void **state)
 	struct world w;
 	struct wire_data d = { WIRE_BIND, (char[]){ "/p/data" }, .service = (char[]){ "db" }, .made = true };
 	(void)state;
-	for (unsigned level = MD_REBOOT_LEVEL - 1; level <= MD_REBOOT_LEVEL; level++) {
-		cluster(&w, level);
-		start_on_n1(&w, 1, data);
-		run(&w);
-		volumes_report(w.b, world_node(&w, "n1")->meta.id, &(struct wire_volumes){ .data = { &d, 1 } });
-		run(&w);
-		assert_int_equal(folder(&w) != NULL, level == MD_REBOOT_LEVEL);
-		set_level(&w, MD_REBOOT_LEVEL);
-		run(&w);
-		assert_true(is_bound(&w, "db", 1));
-		world_close(&w);
-	}
+	db_on_n1(&w, 1, data);
+	assert_null(folder(&w));
+
+	volumes_report(w.b, world_node(&w, "n1")->meta.id, &(struct wire_volumes){ .data = { &d, 1 } });
+	run(&w);
+	assert_true(is_bound(&w, "db", 1));
+	world_close(&w);
+}
+
+/* Binds db as version 0.3.0 did. */
+static void bind_in_node(struct world *w, const char *path)
+{
+	NODE_EDIT(w, "n1", *LIST_ADD(&n->folders) = ((struct md_folder){ xstrdup("db"), xstrdup(path), 1 }));
 }
 
 static void stored_bindings_migrate(void **state)
 {
 	struct world w;
 	(void)state;
-	cluster(&w, MD_FOLDERS_LEVEL - 1);
-	start_on_n1(&w, 0, data);
-	NODE_EDIT(&w, "n1", *LIST_ADD(&n->folders) = ((struct md_folder){ xstrdup("db"), xstrdup("/p//data/"), 1 }));
-	world_new_leader(&w);
-	set_scale(&w, "db", 1);
-	run(&w);
-	assert_string_equal(where(&w, "db"), "n1");
+	db_on_n1(&w, 0, data);
+	for (size_t i = 0; i < MIGRATE_OBJECTS_MAX; i++) {
+		CLEAN_FREE char *other = xasprintf("/other/%zu", i);
+		bind_in_node(&w, other);
+	}
+	bind_in_node(&w, "/p//data/");
+	NODE_EDIT(&w, "n1", (n->status.state = MD_NODE_DOWN, n->description.level = 17));
 
-	/* An older manager may still lead, and knows neither the path nor such a volume. */
-	assert_int_equal(world_node(&w, "n1")->folders.n, 1);
-	assert_null(folder(&w)->path);
-
-	set_scale(&w, "db", 0);
-	run(&w);
-	set_level(&w, MD_FOLDERS_LEVEL);
-	run(&w);
+	world_upgrade(&w);
 	assert_int_equal(world_node(&w, "n1")->folders.n, 0);
-	assert_string_equal(folder(&w)->path, "/p/data");
+	assert_int_equal(store_count(w.s, STORE_VOLUME), MIGRATE_OBJECTS_MAX + 1);
 	set_scale(&w, "db", 1);
+	run(&w);
+	assert_says(where(&w, "db"), WAITS "is down");
+
+	NODE_EDIT(&w, "n1", (n->status.state = MD_NODE_READY, n->description.level = store_level_known));
 	run(&w);
 	assert_string_equal(where(&w, "db"), "n1");
 	world_close(&w);
 }
 
+/* While versions were mixed, a binding was both in its node and in a volume. */
 static void a_binding_that_was_ended_does_not_migrate_again(void **state)
 {
 	struct world w;
 	(void)state;
-	cluster(&w, MD_FOLDERS_LEVEL - 1);
-	start_on_n1(&w, 0, data);
-	NODE_EDIT(&w, "n1", *LIST_ADD(&n->folders) = ((struct md_folder){ xstrdup("db"), xstrdup("/p/data"), 1 }));
-	run(&w);
+	db_on_n1(&w, 0, data);
+	bind_in_node(&w, "/p/data");
+	world_upgrade(&w);
 	assert_string_equal(home(&w, "db"), "n1");
 
 	forget(&w);
-	set_level(&w, MD_FOLDERS_LEVEL);
-	run(&w);
+	bind_in_node(&w, "/p/data");
+	world_upgrade(&w);
 	assert_string_equal(home(&w, "db"), "");
 	world_close(&w);
 }
@@ -340,7 +349,7 @@ static void services_that_share_a_folder_stay_together(void **state)
 {
 	struct world w;
 	(void)state;
-	cluster(&w, MD_FOLDERS_LEVEL);
+	cluster_without_files(&w);
 	world_add_service(&w, "db", 1, saved);
 	world_add_service(&w, "worker", 1, saved);
 	run(&w);
@@ -368,7 +377,7 @@ static void a_reader_that_comes_first_runs_with_the_writer(void **state)
 {
 	struct world w;
 	(void)state;
-	cluster(&w, MD_FOLDERS_LEVEL);
+	cluster_without_files(&w);
 	world_add_service(&w, "reader", 1, saved_read_only);
 	run(&w);
 	world_add_service(&w, "db", 1, saved);
@@ -383,10 +392,7 @@ static void a_task_leaves_a_node_that_lacks_the_path(void **state)
 {
 	struct world w;
 	(void)state;
-	cluster(&w, MD_FOLDERS_LEVEL);
-	for (char name[] = "n0"; name[1] < '3'; name[1]++)
-		volumes_report(w.b, world_node(&w, name)->meta.id, &(struct wire_volumes){ 0 });
-	run(&w);
+	cluster_without_files(&w);
 	world_add_service(&w, "db", 1, saved);
 	world_settle(&w);
 	CLEAN_FREE char *first = xstrdup(where(&w, "db"));
@@ -451,23 +457,16 @@ static void one_label_that_asks_for_backups_wins(void **state)
 
 static void labels_are_checked(void **state)
 {
-	struct world w;
 	struct mesh_err err = { 0 };
 	CLEAN_STRS struct str_list warnings = { 0 };
 	SCH_LOCAL(md_service_spec, spec);
 	(void)state;
-	cluster(&w, MD_FOLDERS_LEVEL - 1);
 	label_false(&spec);
-	assert_int_equal(folders_admit(w.s, &spec, &err), MESH_E_INVALID);
-	assert_says(err.msg, "not all managers");
-
-	set_level(&w, MD_FOLDERS_LEVEL);
-	assert_int_equal(folders_admit(w.s, &spec, &err), 0);
+	assert_int_equal(folders_admit(&spec, &err), 0);
 	folders_warn(&spec, &warnings);
 	assert_int_equal(warnings.n, 1);
 	smap_set(&spec.labels, FOLDER_LABEL "/data", "yes");
-	assert_int_equal(folders_admit(w.s, &spec, &err), MESH_E_INVALID);
-	world_close(&w);
+	assert_int_equal(folders_admit(&spec, &err), MESH_E_INVALID);
 }
 
 static void a_task_waits_for_what_a_restore_lacks(void **state)

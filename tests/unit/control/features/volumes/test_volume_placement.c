@@ -1,40 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A task goes where its volume is, or waits for it; two tasks of a slot never write one volume. */
-#include "tests/support/orch_services.h"
+#include "tests/support/volume_world.h"
 
-#include "control/features/volumes/copies/copies.h"
 #include "control/features/volumes/copies/reports.h"
-#include "control/features/volumes/feature.h"
-#include "control/findings/hooks.h"
 #include "control/manager/orchestrator/services/rebalance.h"
-#include "control/model/objects/levels.h"
-
-extern const struct feature_findings volumes_findings;
-
-#define MB (INT64_C(1) << 20)
 
 /* ---- specs ---- */
-
-static void mount_named(struct md_service_spec *s, const char *name)
-{
-	*LIST_ADD(&s->task.container->mounts) =
-		(struct md_mount){ .type = MD_MOUNT_VOLUME, .source = xstrdup(name), .target = xasprintf("/%s", name) };
-}
-
-static void rows(struct md_service_spec *s)
-{
-	mount_named(s, "rows");
-}
-
-static void by_slot(struct md_service_spec *s)
-{
-	mount_named(s, "rows{{.Task.Slot}}");
-}
-
-static void only_wal(struct md_service_spec *s)
-{
-	mount_named(s, "wal");
-}
 
 static void two_volumes(struct md_service_spec *s)
 {
@@ -93,122 +64,11 @@ static void rows_job(struct md_service_spec *s)
 
 /* ---- the cluster ---- */
 
-static void set_level(struct world *w, unsigned level, bool upgraded)
-{
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, {
-		c->level = level;
-		c->volumes_since = upgraded ? w->now : 0;
-	});
-}
-
-static void cluster(struct world *w)
-{
-	three_nodes(w);
-	set_level(w, MD_STAMPS_LEVEL, false);
-	for (char name[] = "n0"; name[1] < '3'; name[1]++)
-		WORLD_EDIT(w, STORE_NODE, world_node(w, name)->meta.id, struct md_node, n,
-		           n->description.level = MD_STAMPS_LEVEL);
-}
-
-static void upgrade(struct world *w)
-{
-	w->now += NS_PER_SEC;
-	set_level(w, MD_VOLUMES_LEVEL, true);
-	world_new_leader(w);
-}
-
-static void node_is(struct world *w, const char *node, int state, int availability)
-{
-	WORLD_EDIT(w, STORE_NODE, world_node(w, node)->meta.id, struct md_node, n, {
-		n->status.state = state;
-		n->spec.availability = availability;
-	});
-	world_run(w);
-}
-
 static void remove_named(struct world *w, enum store_kind k, const char *name)
 {
 	struct store_tx *tx = store_tx_new(w->s, w->now);
 	store_tx_delete(tx, k, ((const struct md_meta *)store_by_name(w->s, k, name))->id);
 	assert_int_equal(world_commit(w, tx), 0);
-}
-
-/* The node has the volume with so many bytes, and the generation that it was told; name NULL: it has none. */
-static void report(struct world *w, const char *node, const char *name, int64_t size, int64_t written)
-{
-	struct wire_volume v = { .name = (char *)(uintptr_t)name,
-		                 .size = size,
-		                 .empty = !size,
-		                 .written_at = written,
-		                 .created_at = node[1] };
-	const struct md_volume_copy *c =
-		name ? md_volume_copy_on(store_by_name(w->s, STORE_VOLUME, name), world_node(w, node)->meta.id) : NULL;
-	v.stamp.generation = c ? c->generation : 0;
-	volumes_report(w->b, world_node(w, node)->meta.id, &(struct wire_volumes){ .volumes = { &v, name != NULL } });
-	world_run(w);
-}
-
-/* Makes the node the scheduler's last choice. */
-static void crowd(struct world *w, const char *node)
-{
-	static const char *const all[] = { "n0", "n1", "n2" };
-	CLEAN_FREE char *name = xasprintf("crowd-%s", node);
-	for (size_t i = 0; i < 3; i++)
-		node_is(w, all[i], MD_NODE_READY, streq(all[i], node) ? MD_AVAIL_ACTIVE : MD_AVAIL_PAUSE);
-	world_add_service(w, name, 5, NULL);
-	world_run(w);
-	for (size_t i = 0; i < 3; i++)
-		node_is(w, all[i], MD_NODE_READY, MD_AVAIL_ACTIVE);
-}
-
-static const struct md_task *wanted(const struct world *w, const char *service, uint64_t slot)
-{
-	const struct md_task *found = NULL, *t;
-	for (size_t i = 0; (t = task_of(w, service, i)); i++)
-		found = md_task_wanted(t) && (!slot || t->slot == slot) ? t : found;
-	assert_non_null(found);
-	return found;
-}
-
-/* The node of the slot's newest task, or why that has none. Slot 0: of any. */
-static const char *where(const struct world *w, const char *service, uint64_t slot)
-{
-	const struct md_task *t = wanted(w, service, slot);
-	const struct md_node *n = store_get(w->s, STORE_NODE, t->node.s);
-	return n ? n->description.hostname : t->status.err ? t->status.err : t->status.message;
-}
-
-static void assert_says(const char *text, const char *part)
-{
-	if (!text || !strstr(text, part))
-		fail_msg("\"%s\" lacks \"%s\"", text ? text : "", part);
-}
-
-static void scale(struct world *w, const char *service, uint64_t n)
-{
-	set_scale(w, service, n);
-	world_run_for(w, 10 * NS_PER_SEC);
-}
-
-static int choose(struct world *w, const char *volume, const char *node)
-{
-	struct store_tx *tx = store_tx_new(w->s, w->now);
-	int rc = node ? volume_use(tx, volume, world_node(w, node), NULL, NULL) : volume_forget(tx, volume, NULL, NULL);
-	if (rc)
-		store_tx_free(tx);
-	else
-		assert_int_equal(world_commit(w, tx), 0);
-	world_run(w);
-	return rc;
-}
-
-/* A service db on n0, which the scheduler would not choose again. */
-static void db_on_n0(struct world *w, void (*set)(struct md_service_spec *))
-{
-	world_add_service(w, "db", 1, set);
-	world_run(w);
-	assert_string_equal(where(w, "db", 0), "n0");
-	crowd(w, "n0");
 }
 
 /* Runs like world_run, and fails if two tasks of a slot are ever told to run, or run, together. */
@@ -661,103 +521,6 @@ static void an_old_copy_is_neither_used_nor_passed_over(void **state)
 	world_close(&w);
 }
 
-static void an_upgrade_keeps_a_running_task_on_its_copy(void **state)
-{
-	struct world w;
-	struct findings f = { 0 };
-	(void)state;
-	three_nodes(&w);
-	set_level(&w, 5, false);
-	db_on_n0(&w, rows);
-	report(&w, "n1", "rows", 100 * MB, 9);
-	assert_int_equal(store_count(w.s, STORE_VOLUME), 0);
-	assert_false(world_node(&w, "n1")->volumes_known);
-	set_level(&w, MD_VOLUMES_LEVEL, true);
-	world_run(&w);
-	scale(&w, "db", 0);
-	scale(&w, "db", 1);
-	assert_string_equal(where(&w, "db", 0), "n0");
-	volumes_findings.of_cluster(w.s, w.now, &f);
-	assert_int_equal(f.n, 1);
-	assert_string_equal(f.v[0].name, "n1");
-	assert_says(f.v[0].mend, "meshctl volume use rows n1");
-	findings_fini(&f);
-	world_close(&w);
-}
-
-static void an_upgraded_service_without_tasks_finds_its_data(void **state)
-{
-	struct world w;
-	(void)state;
-	three_nodes(&w);
-	world_add_service(&w, "db", 0, rows);
-	world_add_service(&w, "late", 0, by_slot);
-	upgrade(&w);
-	report(&w, "n0", "rows", 0, 0);
-	world_add_service(&w, "new", 1, only_wal);
-	world_run(&w);
-	assert_says(wanted(&w, "new", 0)->volume_note, "has not reported its volumes since the upgrade");
-	scale(&w, "late", 1);
-	assert_says(where(&w, "late", 0), "may be on a node that is down or not upgraded (n1, n2)");
-	node_is(&w, "n2", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
-	report(&w, "n1", "rows", 100 * MB, 1);
-	assert_says(where(&w, "late", 0), "waits for volume rows1 on n2, which is down");
-	node_is(&w, "n2", MD_NODE_READY, MD_AVAIL_ACTIVE);
-	assert_string_equal(where(&w, "late", 0), "n2");
-
-	report(&w, "n2", "rows", MB, 2);
-	scale(&w, "db", 1);
-	assert_string_equal(where(&w, "db", 0), "n2");
-	assert_string_equal(wanted(&w, "db", 0)->volume_note,
-	                    "volume rows is the copy on n2; n1 has another with data");
-	world_close(&w);
-}
-
-static void no_copy_counts_while_an_earlier_release_may_have_a_later_one(void **state)
-{
-	struct world w;
-	(void)state;
-	three_nodes(&w);
-	world_add_service(&w, "db", 0, rows);
-	upgrade(&w);
-	report(&w, "n0", "rows", MB, 1);
-	report(&w, "n1", NULL, 0, 0);
-	scale(&w, "db", 1);
-	assert_says(where(&w, "db", 0), "may be on a node that is down or not upgraded (n2)");
-	world_close(&w);
-}
-
-/* n1 has what a move left. n2 had other files when a move to it was refused. */
-static void copies_of_level_8_get_their_generations(void **state)
-{
-	struct world w;
-	(void)state;
-	three_nodes(&w);
-	set_level(&w, MD_STAMPS_LEVEL - 1, false);
-	db_on_n0(&w, rows);
-	for (char name[] = "n0"; name[1] < '3'; name[1]++)
-		report(&w, name, "rows", MB, 1);
-	const struct md_volume *v = store_by_name(w.s, STORE_VOLUME, "rows");
-	WORLD_EDIT(&w, STORE_VOLUME, v->meta.id, struct md_volume, e, {
-		e->copies.v[1].created_at = e->copies.v[0].created_at;
-		e->copies.v[1].role = e->copies.v[2].role = COPY_MOVED;
-	});
-	set_level(&w, MD_STAMPS_LEVEL, false);
-	world_new_leader(&w);
-	world_run(&w);
-	v = store_by_name(w.s, STORE_VOLUME, "rows");
-	const struct md_volume_copy *c = v->copies.v;
-	assert_true(c[0].generation > c[1].generation && c[1].generation && c[1].role == COPY_MOVED &&
-	            c[2].role == COPY_DIVERGED);
-	assert_null(task_of(&w, "db", 1));
-	/* Its node cannot tell a removal from a loss yet. */
-	scale(&w, "db", 0);
-	report(&w, "n0", NULL, 0, 0);
-	scale(&w, "db", 1);
-	assert_says(where(&w, "db", 0), "missing from the disk of n0");
-	world_close(&w);
-}
-
 static void sizes_cause_few_writes(void **state)
 {
 	struct world w;
@@ -805,30 +568,23 @@ static void a_volume_of_a_plugin_counts_in_the_step_that_stores_it(void **state)
 
 static void a_name_in_the_fact_is_no_advice(void **state)
 {
+	struct world w;
 	(void)state;
-	for (unsigned level = MD_MEMBERS_LEVEL - 1; level <= MD_MEMBERS_LEVEL; level++) {
-		struct world w;
-		cluster(&w);
-		db_on_n0(&w, rows);
-		report(&w, "n0", "rows", MB, 1);
-		set_level(&w, level, false);
-		WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n0")->meta.id, struct md_node, n, {
-			str_set(&n->description.hostname, "a. To b");
-			n->status.state = MD_NODE_DOWN;
-		});
-		world_run_for(&w, 60 * NS_PER_SEC);
+	cluster(&w);
+	db_on_n0(&w, rows);
+	report(&w, "n0", "rows", MB, 1);
+	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n0")->meta.id, struct md_node, n, {
+		str_set(&n->description.hostname, "a. To b");
+		n->status.state = MD_NODE_DOWN;
+	});
+	world_run_for(&w, 60 * NS_PER_SEC);
 
-		const struct md_task *t = newest(&w, "db");
-		struct wait_parts parts = md_task_wait_parts(t);
-		assert_true(parts.advises_forget);
-		if (level == MD_MEMBERS_LEVEL) {
-			assert_int_equal(parts.fact_len, strlen("waits for volume rows on a. To b, which is down"));
-			assert_string_equal(t->status.err + parts.advice_at, "start empty: meshctl volume forget rows");
-		} else {
-			assert_null(t->status.parts);
-		}
-		world_close(&w);
-	}
+	const struct md_task *t = newest(&w, "db");
+	struct wait_parts parts = md_task_wait_parts(t);
+	assert_true(parts.advises_forget);
+	assert_int_equal(parts.fact_len, strlen("waits for volume rows on a. To b, which is down"));
+	assert_string_equal(t->status.err + parts.advice_at, "start empty: meshctl volume forget rows");
+	world_close(&w);
 }
 
 int main(void)
@@ -853,11 +609,7 @@ int main(void)
 		cmocka_unit_test(another_service_does_not_spare_the_second_look),
 		cmocka_unit_test(scaling_down_binds_the_replica_that_stays),
 		cmocka_unit_test(an_old_copy_is_neither_used_nor_passed_over),
-		cmocka_unit_test(an_upgrade_keeps_a_running_task_on_its_copy),
-		cmocka_unit_test(an_upgraded_service_without_tasks_finds_its_data),
 		cmocka_unit_test(a_single_replica_goes_back_to_its_copy),
-		cmocka_unit_test(no_copy_counts_while_an_earlier_release_may_have_a_later_one),
-		cmocka_unit_test(copies_of_level_8_get_their_generations),
 		cmocka_unit_test(sizes_cause_few_writes),
 		cmocka_unit_test(a_volume_of_a_plugin_counts_in_the_step_that_stores_it),
 	};
