@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 enum cause : uint32_t {
-	CAUSE_NONE, /* nothing has failed, or an older release wrote the text (base/core/legacy_cause.c) */
+	CAUSE_NONE, /* nothing has failed, or nobody has named a cause */
 	CAUSE_OTHER,
 	/* A task has ended. */
 	CAUSE_EXIT,
@@ -127,28 +127,3 @@ struct wait_parts {
 	uint32_t detail_at;  /* The scheduler's detail begins here in the message. */
 	bool advises_forget; /* One way out is to forget a volume. */
 };
-
-/* ---- legacy_cause.c: the texts of releases that send no cause, and of the Engine API, which has none ---- */
-
-/* image: the task's, which may contain any word. */
-enum cause legacy_task_cause(const char *err, const char *message, const char *image);
-enum cause legacy_driver_cause(const char *driver);
-enum cause legacy_certificate_cause(const char *error);
-enum cause legacy_api_cause(const char *message);
-/* These read the output of a health check, and the text of a finding about an update. */
-bool legacy_check_is_late(const char *output);
-bool legacy_is_rolled_back(const char *text);
-/* These read the message of a task's status, and a warning about a release. */
-bool legacy_awaits_report(const char *message);
-bool legacy_is_idle_label(const char *warning);
-/* These read a task's status. The caller frees the subject, which is NULL if the error names none. */
-char *legacy_task_subject(enum cause cause, const char *err);
-struct wait_parts legacy_wait_parts(const char *err, const char *message);
-/* These read the messages of a node's status and of an update. */
-enum cause legacy_node_cause(const char *message);
-bool legacy_update_blames(const char *message, const char *task);
-/* Returns why eBPF does not start, or NULL. The caller frees it. */
-char *legacy_driver_failure(const char *driver);
-/* These read why the Engine API cannot list a cluster's objects, and why a pull or push has failed. */
-enum cause legacy_outage_cause(const char *message);
-bool legacy_wants_login(const char *message, const char *image);

@@ -51,6 +51,23 @@ static int code_of_status(int status)
 	}
 }
 
+/* These refusals have no code, because Docker's engine has the same texts. They begin with no name of a user. */
+static enum cause cause_of_refusal(const char *message)
+{
+	static const struct cause_rule rules[] = {
+		{ "^page not found", CAUSE_NO_ROUTE },
+		{ "^No such image|^image with reference ", CAUSE_NO_IMAGE },
+		{ "^The swarm does not have a leader", CAUSE_NO_LEADER },
+		{ "^This node is not a swarm manager", CAUSE_NOT_MANAGER },
+		{ "^update out of sequence", CAUSE_OUT_OF_SEQUENCE },
+		{ "^only updates to Labels are allowed: the content of", CAUSE_CONTENT_DIFFERS },
+		{ "^only updates to Labels are allowed", CAUSE_IMMUTABLE },
+		{ NULL, CAUSE_OTHER },
+	};
+	const char *rest = starts_with(message, "rpc error: ") ? strstr(message, " desc = ") : NULL;
+	return cause_by_rules(rest ? rest + strlen(" desc = ") : message, rules);
+}
+
 static int refused(int status, const char *body, struct mesh_err *err)
 {
 	json_t *j = json_loads(body, JSON_DECODE_ANY, NULL);
@@ -59,7 +76,7 @@ static int refused(int status, const char *body, struct mesh_err *err)
 
 	if (!*message)
 		message = *body ? body : status == 403 ? "this user may not do that" : "no message";
-	int rc = mesh_fail_as(err, (enum cause)ji(j, "Cause") ?: legacy_api_cause(message), code, API_REFUSAL "%s",
+	int rc = mesh_fail_as(err, (enum cause)ji(j, "Cause") ?: cause_of_refusal(message), code, API_REFUSAL "%s",
 	                      message);
 	json_decref(j);
 	return rc;

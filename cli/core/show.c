@@ -498,8 +498,8 @@ int frames_feed(struct frames *f, const uint8_t *p, size_t n, frame_fn fn, void 
 	return 0;
 }
 
+/* The Engine API has no field for a task's cause. */
 bool task_awaits_volume(const json_t *task)
 {
-	enum cause cause = legacy_task_cause(js(task, "Status.Err"), NULL, "");
-	return cause == CAUSE_AWAITS_VOLUME || cause == CAUSE_AWAITS_MOVE;
+	return text_has_any(js(task, "Status.Err"), "^waits for volume|^waits for folder");
 }

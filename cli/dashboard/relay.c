@@ -58,6 +58,14 @@ char *relay_rights(const struct session *who)
 	return who->read_only ? xasprintf("X-Mesh-Read-Only: %s\r\n", *who->user ? who->user : "dashboard") : NULL;
 }
 
+/* The Engine API has no code for why it cannot list a cluster's objects. Returns nullptr for another error. */
+static const char *outage_of(const char *message)
+{
+	if (text_has_any(message, "not a swarm manager"))
+		return "not-manager";
+	return text_has_any(message, "leader") ? "no-leader" : nullptr;
+}
+
 /* Adds the field "outage" to the daemon's error, if the page has a title for its cause. */
 static void name_outage(struct buf *body)
 {
@@ -65,11 +73,11 @@ static void name_outage(struct buf *body)
 	if (!json_is_object(error))
 		return;
 
-	enum cause cause = (enum cause)ji(error, "Cause") ?: legacy_outage_cause(js(error, "message"));
-	if (cause != CAUSE_NOT_MANAGER && cause != CAUSE_NO_LEADER)
+	const char *outage = outage_of(js(error, "message"));
+	if (!outage)
 		return;
 
-	json_object_set_new(error, "outage", json_string(cause == CAUSE_NO_LEADER ? "no-leader" : "not-manager"));
+	json_object_set_new(error, "outage", json_string(outage));
 	CLEAN_FREE char *text = json_dumps(error, JSON_COMPACT);
 	buf_clear(body);
 	buf_puts(body, text);

@@ -9,11 +9,12 @@
 #include "cli/commands.h"
 #include "cli/core/registry.h"
 #include "cli/image/image.h"
+#include "cli/image/refusal.h"
 
 /* Says how to log in, if a registry has refused a client without credentials. Returns rc. */
 static int hint_login(int rc, const char *image, const char *auth, struct mesh_err *err)
 {
-	if (rc >= 0 || rc == -EACCES || auth || !legacy_wants_login(err->msg, image))
+	if (rc >= 0 || rc == -EACCES || auth || !refusal_wants_login(err->msg, image))
 		return rc;
 
 	CLEAN_FREE char *server = registry_of(image);

@@ -376,16 +376,14 @@ int facts_assess_driver(const json_t *node, struct mesh_err *err)
 		                 "it is a node, but has no data plane: %s. See `journalctl -u meshd` there",
 		                 driver + 6);
 
-	enum cause cause = (enum cause)ji(node, "DriverCause") ?: legacy_driver_cause(driver);
-	if (cause != CAUSE_BPF_VERIFIER)
+	if (ji(node, "DriverCause") != CAUSE_BPF_VERIFIER)
 		return 0;
 
 	const char *failure = js(node, "DriverFailure");
-	CLEAN_FREE char *why = *failure ? xstrdup(failure) : legacy_driver_failure(driver);
 	return mesh_fail(err, MESH_E_RUNTIME,
 	                 "it is a node, but has fallen back to the nft driver: %s. This is a fault of this build of "
 	                 "meshd: install another with `meshctl machine upgrade`, and report the verifier's line",
-	                 why ?: driver);
+	                 *failure ? failure : driver);
 }
 
 unsigned facts_work(const json_t *facts, const struct wanted *w)

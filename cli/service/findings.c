@@ -99,13 +99,6 @@ void reporter_fini(struct reporter *r)
 	json_decref(TAKE(r->answer));
 }
 
-static bool tells_of_rollback(const json_t *f)
-{
-	if (jo(f, "RolledBack"))
-		return jb(f, "RolledBack");
-	return streq(js(f, "Cause"), "update") && legacy_is_rolled_back(js(f, "Text"));
-}
-
 static void tell_news(struct reporter *r, struct screen *screen)
 {
 	const json_t *f;
@@ -113,7 +106,7 @@ static void tell_news(struct reporter *r, struct screen *screen)
 
 	json_array_foreach(jo(r->answer, "Findings"), i, f) {
 		/* A waiting command says itself what becomes of its update. */
-		bool rolled_back = tells_of_rollback(f);
+		bool rolled_back = jb(f, "RolledBack");
 		if (streq(js(f, "Severity"), "info") || (rolled_back && map_has(&r->told, js(f, "Name"))))
 			continue;
 		map_put(&r->told, js(f, "Name"), NULL);

@@ -19,6 +19,7 @@
 #include "control/agent/task/pause.h"
 #include "control/agent/task/supervise.h"
 #include "control/agent/task/table.h"
+#include "control/migrate/texts/task.h"
 
 static int sock_peer(int fd)
 {
@@ -173,6 +174,7 @@ static void scan_tasks(struct agent *a)
 		struct atask *t = atask_new(a, e.name);
 		map_del(&a->tasks, e.name);
 		if (mesh_id_valid(e.name) && atask_load(t) && !strcmp(t->rec.task.meta.id, e.name)) {
+			migrate_task_status(&t->rec.task);
 			vec_push(&found, t);
 			continue;
 		}

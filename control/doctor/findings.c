@@ -169,7 +169,7 @@ static void itself(struct survey *sv, const struct doctor_node *d)
 		            r->version, sv->v[0].report.version);
 	clock_of(sv, d);
 
-	enum cause fallback = r->driver_cause ?: legacy_driver_cause(r->driver);
+	enum cause fallback = r->driver_cause;
 	if (fallback == CAUSE_BPF_VERIFIER)
 		finding_add(
 			sv->out, FINDING_ERROR, FOUND_DRIVER, d->hostname,

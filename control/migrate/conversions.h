@@ -12,3 +12,7 @@ void migrate_generations(struct store_tx *tx);
 void migrate_moves(struct store_tx *tx);
 void migrate_folders(struct store_tx *tx);
 void migrate_restore(struct store_tx *tx);
+void migrate_task_causes(struct store_tx *tx);
+void migrate_node_causes(struct store_tx *tx);
+void migrate_failed_tasks(struct store_tx *tx);
+void migrate_certificate_causes(struct store_tx *tx);

@@ -10,6 +10,7 @@ static void (*const conversions[])(struct store_tx *tx) = {
 	migrate_moves,
 	migrate_folders,
 	migrate_restore,
+	migrate_task_causes, migrate_node_causes, migrate_failed_tasks, migrate_certificate_causes,
 };
 
 bool migrate_store(struct store_tx *tx)

@@ -383,13 +383,6 @@ static bool has_caught_up(struct inquiry *q)
 	return count_current(q) == q->running.len && worst_slot(q).state == RECOVERED;
 }
 
-static bool was_halted_by(const struct md_update_status *u, const struct md_task *t)
-{
-	if (ID_EMPTY(u->failed_task))
-		return legacy_update_blames(u->message, t->meta.id);
-	return streq(u->failed_task.s, t->meta.id);
-}
-
 /* The message names the task, and has the reason if that task has not ended. */
 static void show_halt(struct inquiry *q, struct finding *f, const struct md_update_status *u)
 {
@@ -397,7 +390,7 @@ static void show_halt(struct inquiry *q, struct finding *f, const struct md_upda
 		return;
 
 	TASK_EACH(&q->all, t)
-		if (why_has_failed(t) && was_halted_by(u, t)) {
+		if (why_has_failed(t) && streq(u->failed_task.s, t->meta.id)) {
 			finding_evidence(f, "%s: %s", why_task_name(q, t), last_words(q, t));
 			return;
 		}

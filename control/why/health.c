@@ -2,7 +2,6 @@
 /* Assesses the result of a health check by its exit code, its output and the task's sockets. */
 #include <ctype.h>
 
-#include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
 #include "control/why/digest.h"
@@ -189,15 +188,6 @@ static const char *consequence_for(const struct md_task *t)
 	return "gets no traffic";
 }
 
-static bool check_is_late(struct inquiry *q, const struct md_task *t)
-{
-	const struct why_task *facts = why_facts_of(q, t);
-	const struct md_node *n = store_get(q->s, STORE_NODE, t->node.s);
-	bool sends_flag = n && n->description.level >= MD_CAUSES_LEVEL;
-
-	return facts->check_late || (!sends_flag && legacy_check_is_late(facts->check_output));
-}
-
 /* Explains a check that runs and fails. corrected is the result of with_right_port. */
 static struct finding *tell_failing(struct inquiry *q, int severity, const struct md_task *t, const char *corrected)
 {
@@ -205,7 +195,7 @@ static struct finding *tell_failing(struct inquiry *q, int severity, const struc
 	long refusal = refusal_in(facts->check_output);
 	struct finding *f;
 
-	if (check_is_late(q, t)) {
+	if (facts->check_late) {
 		int64_t timeout = health_of(t)->timeout > 0 ? health_of(t)->timeout : DEFAULT_TIMEOUT_NS;
 		f = FAULT("takes longer than its timeout");
 		finding_mend(f, "give it more time, or use a check that ends sooner");

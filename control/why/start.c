@@ -147,8 +147,9 @@ static const struct md_mount *anonymous_with_driver(const struct md_task *t)
 
 static struct finding *no_mount(struct inquiry *q, int severity, const struct md_task *t)
 {
-	CLEAN_FREE char *subject = md_task_subject(t);
-	const struct md_mount *m = mount_in(t, subject ?: "");
+	const char *subject = streq(t->status.subject, "") ? nullptr : t->status.subject;
+	/* The runtime's complaint has no subject, and the mount's source or target may be anywhere in it. */
+	const struct md_mount *m = mount_in(t, subject ?: t->status.err);
 	const char *host = why_host(q, t->node.s);
 	struct finding *f;
 
@@ -188,12 +189,21 @@ static struct finding *no_mount(struct inquiry *q, int severity, const struct md
 	return f;
 }
 
+/* Returns a copy of the name. The runtime's complaint has no subject, but may contain it. */
+static char *capability_at_fault(const struct md_task *t)
+{
+	if (!streq(t->status.subject, ""))
+		return xstrdup(t->status.subject);
+
+	const char *name = strstr(t->status.err, "CAP_");
+	return name ? xstrndup(name, strcspn(name, "\"` ")) : xstrdup("CAPABILITY");
+}
+
 /* An update that adds a dropped capability cancels the drop, and vice versa. */
 static struct finding *no_capability(struct inquiry *q, int severity, const struct md_task *t)
 {
 	struct finding *f = why_add(q, severity, FOUND_CAPABILITY, "a capability cannot be given");
-	CLEAN_FREE char *subject = md_task_subject(t);
-	const char *name = subject ?: "CAPABILITY";
+	CLEAN_FREE char *name = capability_at_fault(t);
 
 	finding_mend(f, "correct its name, or take it out of the service");
 	if (strs_has(&t->spec.container->cap_drop, name))
@@ -219,9 +229,7 @@ static struct finding *no_secret_or_config(struct inquiry *q, int severity, cons
 {
 	const struct md_container_spec *c = t->spec.container;
 	enum cause cause = md_task_cause(t);
-	CLEAN_FREE char *name = md_task_subject(t);
-	if (!name)
-		return NULL;
+	const char *name = t->status.subject;
 
 	LIST_EACH(&c->secrets, const struct md_secret_ref, secret)
 		if (cause == CAUSE_SECRET && secret->file && streq(secret->secret_name, name))

@@ -138,6 +138,7 @@ static void box_says(struct box *b, const struct tk_action *a)
 	b->status.timestamp = clock_wall_ns();
 	str_set(&b->status.message, a->msg);
 	str_set(&b->status.err, a->err);
+	b->status.cause = a->cause;
 	if (b->mc->d->m.session)
 		session_status(b->mc->d->m.session, b->id, &b->status);
 }

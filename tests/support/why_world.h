@@ -66,6 +66,7 @@ static inline struct md_task *add_exit(const struct md_service *v, int code, int
 {
 	struct md_task *t = add_task(v, MD_TASK_FAILED, age_s);
 	t->status.err = xasprintf("task: non-zero exit (%d)", code);
+	t->status.cause = CAUSE_EXIT;
 	t->status.container = XNEW(struct md_container_status);
 	t->status.container->exit_code = code;
 	return t;
@@ -151,7 +152,7 @@ static const char *assess(const char *name)
 }
 
 /* The findings begin with first, and contain part. */
-static void expect(const char *name, const char *first, const char *part)
+static inline void expect(const char *name, const char *first, const char *part)
 {
 	const char *text = assess(name);
 	if (strncmp(text, first, strlen(first)) || !strstr(text, part))

@@ -45,13 +45,6 @@ static int find_steps(struct steps *s, json_t *pins, struct mesh_err *err)
 
 /* ---- sending ---- */
 
-static bool is_about_idle_label(const json_t *warning)
-{
-	if (!jo(warning, "Cause"))
-		return legacy_is_idle_label(js(warning, "Message"));
-	return streq(js(warning, "Cause"), "label");
-}
-
 static void take_notes(struct steps *s, const json_t *answer)
 {
 	const json_t *one;
@@ -62,7 +55,7 @@ static void take_notes(struct steps *s, const json_t *answer)
 		steps_refused(s, step_named(s->list, js(one, "Kind"), js(one, "Name")), text);
 	}
 	json_array_foreach(jo(answer, "Warnings"), i, one) {
-		if (is_about_idle_label(one))
+		if (streq(js(one, "Cause"), "label"))
 			continue; /* the loader has said it, with the file's line */
 		CLEAN_FREE char *text =
 			xasprintf("warning: %s %s: %s", js(one, "Kind"), js(one, "Name"), js(one, "Message"));

@@ -118,8 +118,7 @@ static void write_node(const struct disp *d, struct session *s, struct store_tx 
 	if (s->is.heard_at == PRESENCE_NEVER)
 		want = n->status.state; /* joined, but never connected: its state stays as created */
 	/* A message of others, such as why the node was demoted, stays while its state does. */
-	enum cause cause = n->status.cause ?: legacy_node_cause(n->status.message);
-	bool ours = cause == CAUSE_NO_HEARTBEAT;
+	bool ours = n->status.cause == CAUSE_NO_HEARTBEAT;
 	CLEAN_FREE char *message = want != n->status.state || ours || s->is.refused ? message_of(d, s, n, want) : NULL;
 	/* Fields that managers decide stay; the node's address, state and description are replaced. */
 	bool news = want != n->status.state || (message && !streq(message, n->status.message)) ||

@@ -17,10 +17,9 @@ static void set_role(struct store_tx *tx, struct md_node *n, int role)
 	store_tx_touch_version(tx, n);
 }
 
-/* An older leader writes only the message, and leaves the cause that the task had. */
 bool alone_awaits_report(const struct md_task *t)
 {
-	return t->status.cause == CAUSE_AWAITS_REPORT || legacy_awaits_report(t->status.message);
+	return t->status.cause == CAUSE_AWAITS_REPORT;
 }
 
 void alone_orphan(struct md_task *t, int64_t now)

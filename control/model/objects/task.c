@@ -216,18 +216,7 @@ bool md_task_failed(const struct md_task *t)
 
 enum cause md_task_cause(const struct md_task *t)
 {
-	const char *image = t->spec.container ? t->spec.container->image : NULL;
-
-	if (t->status.cause)
-		return t->status.cause;
-	return legacy_task_cause(t->status.err, t->status.message, image ?: "");
-}
-
-char *md_task_subject(const struct md_task *t)
-{
-	if (!streq(t->status.subject, ""))
-		return xstrdup(t->status.subject);
-	return legacy_task_subject(md_task_cause(t), t->status.err ?: "");
+	return t->status.cause;
 }
 
 struct wait_parts md_task_wait_parts(const struct md_task *t)
@@ -235,7 +224,7 @@ struct wait_parts md_task_wait_parts(const struct md_task *t)
 	const char *err = t->status.err ?: "";
 	const char *message = t->status.message ?: "";
 	if (!t->status.parts)
-		return legacy_wait_parts(err, message);
+		return (struct wait_parts){ .fact_len = (uint32_t)strlen(err) };
 
 	struct wait_parts parts = *t->status.parts;
 	parts.fact_len = (uint32_t)strnlen(err, parts.fact_len);

@@ -68,7 +68,7 @@ struct md_task_status {
 	/* Internal, behind the front door: the TCP ports of its ingress address, like silent, or "none". NULL: not known. */
 	char *ingress_ports;
 	enum cause cause; /* internal: of err or of its wait; read it with md_task_cause */
-	char *subject;            /* internal: read it with md_task_subject */
+	char *subject;            /* internal: the capability, secret, config or mount that err is about */
 	struct wait_parts *parts; /* internal: read them with md_task_wait_parts */
 	struct dp_port_states
 		faults; /* internal: TCP ports that take no connections, and open ones that listens lacks */
@@ -148,14 +148,9 @@ enum md_replacement md_task_replacement(const struct md_task *t);
 void md_task_set_replacement(struct md_task *t, enum md_replacement how, unsigned level);
 /* Has the task the service's present spec, and has nobody restarted it? */
 bool md_task_up_to_date(const struct md_task *t, const struct md_service *svc);
-/* Why the task has failed or waits, also if an older release has said so. */
+/* Why the task has failed or waits. */
 enum cause md_task_cause(const struct md_task *t);
-/*
- * Returns what the task's error is about, or NULL: a capability, a secret, a config, or a text with the source or target
- * of a mount. The caller frees it.
- */
-char *md_task_subject(const struct md_task *t);
-/* The parts lie within the task's error and message. */
+/* The parts lie within the task's error and message. Without stored parts, the whole error is the fact. */
 struct wait_parts md_task_wait_parts(const struct md_task *t);
 /* Has it failed with an exit code of its program? */
 bool md_task_exited(const struct md_task *t);

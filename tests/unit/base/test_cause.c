@@ -55,43 +55,6 @@ static void only_a_whole_line_of_a_child_names_a_cause(void **state)
 	assert_int_equal(cause_in_output("error -1 the registry says " CAUSE_LINE "5\n"), CAUSE_NONE);
 }
 
-static void texts_of_older_nodes_are_translated(void **state)
-{
-	static const struct {
-		const char *err, *image;
-		enum cause cause;
-	} rows[] = {
-		{ "task: non-zero exit (137): out of memory", "a", CAUSE_OUT_OF_MEMORY },
-		{ "task: non-zero exit (1): dockerexec: unhealthy container", "container", CAUSE_UNHEALTHY },
-		{ "No such image: r.test/tls/unauthorized:1", "r.test/tls/unauthorized:1@sha256:0", CAUSE_NO_IMAGE },
-		{ "No such image: registry (registry docker.io: Could not resolve host)", "registry",
-		  CAUSE_REGISTRY_UNREACHABLE },
-		{ "cannot pull a: registry r: HTTP status 500: no space left on device", "a", CAUSE_REGISTRY_ERROR },
-		{ "waits for volume d, which is moving to n2", "volume", CAUSE_AWAITS_MOVE },
-		{ "waits for volume d on n2, which is down", "a", CAUSE_AWAITS_VOLUME },
-		{ "starting container failed: chdir to `/x`: Not a directory", "a", CAUSE_WORKDIR },
-		{ "", "a", CAUSE_NONE },
-	};
-	(void)state;
-	for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
-		if (legacy_task_cause(rows[i].err, NULL, rows[i].image) != rows[i].cause)
-			fail_msg("%s: cause %d", rows[i].err, legacy_task_cause(rows[i].err, NULL, rows[i].image));
-	assert_int_equal(legacy_task_cause("outcome unknown", "node removed", "a"), CAUSE_NODE_REMOVED);
-	assert_int_equal(legacy_api_cause("No such image: a:latest"), CAUSE_NO_IMAGE);
-	assert_int_equal(legacy_api_cause("network images not found"), CAUSE_OTHER);
-	assert_int_equal(legacy_api_cause("service a: the tasks of a pod stay together"), CAUSE_TASKS_STAY);
-	assert_int_equal(legacy_api_cause("rpc error: code = Unknown desc = update out of sequence"),
-	                 CAUSE_OUT_OF_SEQUENCE);
-}
-
-static void the_name_of_an_image_asks_for_no_login(void **state)
-{
-	(void)state;
-	assert_false(legacy_wants_login("No such image: r.test/denied:1", "r.test/denied:1"));
-	assert_true(legacy_wants_login("pull access denied for r.test/denied:1", "r.test/denied:1"));
-	assert_true(legacy_wants_login("denied: requested access", "e"));
-}
-
 static void a_subject_lasts_as_long_as_its_error(void **state)
 {
 	struct mesh_err err = { 0 };
@@ -107,11 +70,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_first_to_know_names_the_cause),
-		cmocka_unit_test(the_name_of_an_image_asks_for_no_login),
 		cmocka_unit_test(a_subject_lasts_as_long_as_its_error),
 		cmocka_unit_test(names_of_users_do_not_count_in_the_text_of_a_runtime),
 		cmocka_unit_test(only_a_whole_line_of_a_child_names_a_cause),
-		cmocka_unit_test(texts_of_older_nodes_are_translated),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -59,7 +59,6 @@ static void test_an_old_verifier_is_no_fault_of_the_build(void **state)
 		assert_int_equal(driver_decide("auto", &probed, &c, NULL), 0);
 		assert_ptr_equal(c.drv, &driver_nft);
 		assert_int_equal(c.cause, all[i].cause);
-		assert_int_equal(legacy_driver_cause(c.text), all[i].cause);
 	}
 }
 

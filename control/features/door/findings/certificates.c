@@ -53,7 +53,7 @@ static const struct remedy {
 
 static const struct remedy *remedy_of(const struct md_certificate *c)
 {
-	uint32_t cause = c->cause ?: legacy_certificate_cause(c->error);
+	uint32_t cause = c->cause;
 	if (cause < ARRAY_SIZE(remedies) && remedies[cause].mend)
 		return &remedies[cause];
 	return &remedies[CAUSE_OTHER];

@@ -127,6 +127,19 @@ static void short_texts(void **state)
 	assert_string_equal(id, "0123456789ab");
 }
 
+static void texts_of_the_engine_api_are_read(void **)
+{
+	assert_int_equal(cause_of_refusal("No such image: a:latest"), CAUSE_NO_IMAGE);
+	assert_int_equal(cause_of_refusal("network images not found"), CAUSE_OTHER);
+	assert_int_equal(cause_of_refusal("rpc error: code = Unknown desc = update out of sequence"),
+	                 CAUSE_OUT_OF_SEQUENCE);
+
+	JSON_CLEAN waits = json_pack("{s:{s:s}}", "Status", "Err", "waits for folder /d on n2, which is down");
+	JSON_CLEAN fails = json_pack("{s:{s:s}}", "Status", "Err", "volume d: its plugin waits for volume e");
+	assert_true(task_awaits_volume(waits));
+	assert_false(task_awaits_volume(fails));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -136,6 +149,7 @@ int main(void)
 		cmocka_unit_test(ports_of_a_row_become_a_range),
 		cmocka_unit_test(frames_survive_any_cut),
 		cmocka_unit_test(short_texts),
+		cmocka_unit_test(texts_of_the_engine_api_are_read),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

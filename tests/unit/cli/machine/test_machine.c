@@ -299,42 +299,33 @@ static void reaching_the_managers(void **state)
 	}
 }
 
-static void drivers(void **state)
+static void drivers(void **)
 {
-	static const char *const rows[][2] = {
-		{ "ebpf: kernel 6.1.0 has all it needs", NULL },
-		{ "nft: as configured; cannot show packets", NULL },
-		{ "nft: no eBPF (the kernel has no bpf()); cannot show packets", NULL },
-		{ "nft: eBPF does not start (load (the verifier refuses from_task: R5 !read_ok): denied); cannot trace",
-		  "nft driver: load (the verifier refuses from_task: R5 !read_ok): denied. This" },
-		{ "none: no VXLAN", "no data plane: no VXLAN. See" },
+	static const struct {
+		const char *text;
+		enum cause cause;
+		const char *error;
+	} rows[] = {
+		{ "ebpf: kernel 6.1.0 has all it needs", CAUSE_NONE, nullptr },
+		{ "nft: as configured; cannot show packets", CAUSE_NFT_CONFIGURED, nullptr },
+		{ "nft: no eBPF (the kernel has no bpf()); cannot show packets", CAUSE_BPF_LACKING, nullptr },
+		{ "nft: other words", CAUSE_BPF_VERIFIER, "nft driver: R5. This" },
+		{ "none: no VXLAN", CAUSE_NONE, "no data plane: no VXLAN. See" },
 	};
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct mesh_err err = { 0 };
-		JSON_CLEAN node = json_pack("{s:s}", "DataPlane", rows[i][0]);
-		assert_int_equal(facts_assess_driver(node, &err), rows[i][1] ? MESH_E_RUNTIME : 0);
-		assert_non_null(strstr(err.msg, rows[i][1] ? rows[i][1] : ""));
+		JSON_CLEAN node = json_pack("{s:s,s:i,s:s}", "DataPlane", rows[i].text, "DriverCause",
+		                            (int)rows[i].cause, "DriverFailure", "R5");
+		assert_int_equal(facts_assess_driver(node, &err), rows[i].error ? MESH_E_RUNTIME : 0);
+		assert_non_null(strstr(err.msg, rows[i].error ?: ""));
 	}
-}
-
-static void the_cause_of_a_driver_counts_before_its_text(void **state)
-{
-	struct mesh_err err = { 0 };
-	JSON_CLEAN node = json_pack("{s:s,s:i,s:s}", "DataPlane", "nft: other words", "DriverCause", CAUSE_BPF_VERIFIER,
-	                            "DriverFailure", "R5");
-	(void)state;
-
-	assert_int_equal(facts_assess_driver(node, &err), MESH_E_RUNTIME);
-	assert_non_null(strstr(err.msg, "nft driver: R5. This"));
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(answers),
-		cmocka_unit_test(the_cause_of_a_driver_counts_before_its_text),
 		cmocka_unit_test(findings),
 		cmocka_unit_test(addresses),
 		cmocka_unit_test(drivers),

@@ -195,12 +195,29 @@ static void test_upgrade_of_one_that_is_stopped(void **state)
 	task_free(t);
 }
 
+static void test_an_old_record_gets_its_cause(void **state)
+{
+	NEED(f);
+	struct md_task *t = run_as_before(f, "old", false);
+	await_log(f, "old", "1:run\n");
+	stop(f, "old");
+	struct atask *at = map_get(&f->a->tasks, container(f, "old").task->meta.id);
+	str_set(&at->rec.task.status.err, "task: non-zero exit (137)");
+	at->rec.task.status.cause = CAUSE_NONE;
+	atask_save(at);
+
+	restart_agent(f);
+	assert_true(md_task_exited(container(f, "old").task));
+	task_free(t);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_lease_ends_with_the_run),
 		TEST(test_upgrade_of_one_that_runs),
 		TEST(test_upgrade_of_one_that_is_stopped),
+		TEST(test_an_old_record_gets_its_cause),
 	};
 	return RUN_TESTS(tests);
 }

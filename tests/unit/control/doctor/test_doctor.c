@@ -139,11 +139,13 @@ static void versions_and_drivers(void **state)
 	(void)state;
 	str_set(&nodes[2].report.version, "1.1");
 	str_set(&nodes[1].report.driver, "nft: this kernel lacks bpf_redirect_peer");
+	nodes[1].report.driver_cause = CAUSE_BPF_LACKING;
 	str_set(&way(0, 1)->tunnel, "the tunnel was not tried");
 	strs_add(&nodes[0].shadowed, "80/tcp of service web is listened on by nginx");
 	EXPECT("warning port n1 -\ninfo tunnel n1 n2\nwarning driver n2 -\nwarning version n3 -\n");
 	nodes[2].error = "the node is not connected";
 	str_set(&nodes[1].report.driver, "");
+	nodes[1].report.driver_cause = CAUSE_NONE;
 	EXPECT("warning port n1 -\ninfo tunnel n1 n2\nwarning driver n2 -\nerror node n3 -\n"); /* n3 starts */
 	str_set(&nodes[1].report.driver, "none: no permission");
 	EXPECT("warning port n1 -\ninfo tunnel n1 n2\nerror driver n2 -\nerror node n3 -\n");
@@ -172,21 +174,25 @@ static void silent_ports(void **state)
 }
 
 /* The advice depends on why the nft driver is used. */
-static void mends_of_nft(void **state)
+static void mends_of_nft(void **)
 {
-	static const char *const all[][2] = {
-		{ "nft: as configured; cannot", "meshd --data-plane auto" },
-		{ "nft: eBPF does not start (loading: Permission denied); cannot", "the kernel refuses the programs" },
-		{ "nft: no eBPF (eBPF needs CAP_BPF, ...); cannot", "start meshd as root" },
-		{ "nft: no eBPF (this kernel lacks bpf_redirect_peer); cannot", "a kernel that has it" },
+	static const struct {
+		enum cause cause;
+		const char *mend;
+	} all[] = {
+		{ CAUSE_NFT_CONFIGURED, "meshd --data-plane auto" },
+		{ CAUSE_BPF_REFUSED, "the kernel refuses the programs" },
+		{ CAUSE_BPF_RIGHTS, "start meshd as root" },
+		{ CAUSE_BPF_LACKING, "a kernel that has it" },
 	};
-	(void)state;
+
+	str_set(&nodes[1].report.driver, "nft: some words");
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
-		CLEAN_FREE char *text = NULL;
-		str_set(&nodes[1].report.driver, all[i][0]);
+		CLEAN_FREE char *text = nullptr;
+		nodes[1].report.driver_cause = all[i].cause;
 		CLEAN_FREE char *got = found(&text);
 		assert_string_equal(got, "warning driver n2 -\n");
-		assert_non_null(strstr(text, all[i][1]));
+		assert_non_null(strstr(text, all[i].mend));
 	}
 }
 

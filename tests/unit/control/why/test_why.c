@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The judging of "meshctl why", over a store in memory and records as nodes send them. */
 #include "control/model/volumes/volumes.h"
+#include "control/migrate/texts/task.h"
 #include "tests/support/why_world.h"
 #include "control/doctor/checked.h"
 
@@ -74,7 +75,9 @@ static void another_tag_of_a_missing_image_is_named(void **state)
 	add_task(add_service(2, "a", "'ContainerSpec':{'Image':'r.test:5000/boxes:1'}"), MD_TASK_RUNNING, 9);
 	add_task(add_service(3, "b", "'ContainerSpec':{'Image':'r.test:5000/box:1'}"), MD_TASK_RUNNING, 9);
 	web = add_service(1, "web", "'ContainerSpec':{'Image':'r.test:5000/box:l'}");
-	add_task(web, MD_TASK_REJECTED, 2)->status.err = xstrdup("No such image: r.test:5000/box:l");
+	struct md_task *t = add_task(web, MD_TASK_REJECTED, 2);
+	t->status.err = xstrdup("No such image: r.test:5000/box:l");
+	t->status.cause = CAUSE_NO_IMAGE;
 	expect("web", "error image", "n1 runs r.test:5000/box:1");
 }
 
@@ -96,7 +99,9 @@ static void errors_of_nodes_are_told_apart(void **state)
 	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		web = add_service(1, "web", "'ContainerSpec':{'Image':'r.test/tls-connect:1'}");
-		add_task(web, MD_TASK_REJECTED, 2)->status.err = xstrdup(rows[i][0]);
+		struct md_task *t = add_task(web, MD_TASK_REJECTED, 2);
+		t->status.err = xstrdup(rows[i][0]);
+		migrate_task_status(t);
 		expect("web", rows[i][1], rows[i][0]);
 	}
 }
@@ -536,6 +541,7 @@ static void the_failure_that_holds_an_update_is_told(void **state)
 		web->update_status = XNEW(struct md_update_status);
 		web->update_status->state = MD_UPDATE_PAUSED;
 		web->update_status->message = xasprintf("update paused due to task %s", t->meta.id);
+		mesh_id_set(web->update_status->failed_task.s, t->meta.id);
 		web->previous_spec = sch_dup(&md_service_spec_schema, &web->spec);
 		expect("web", "warning crash", "--env-add TOKEN=VALUE");
 		assert_null(strstr(assess("web"), "|meshctl service rollback"));

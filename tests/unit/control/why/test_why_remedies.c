@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The remedies that "meshctl why" derives from a log, a command line and an image. */
-#include "control/model/objects/levels.h"
 #include "control/why/file_lines.h"
 #include "tests/support/why_world.h"
 
@@ -252,6 +251,7 @@ static void no_empty_directory_is_advised_to_a_reader(void **state)
 		struct md_task *t = add_task(add_service(1, "web", spec), MD_TASK_REJECTED, 2);
 		t->status.cause = CAUSE_BIND_SOURCE;
 		str_set(&t->status.err, "bind source path does not exist: /wwww");
+		str_set(&t->status.subject, "/wwww");
 		expect("web", "error mount", "correct the path");
 		assert_int_equal(strstr(assess("web"), "mkdir") == NULL, reads);
 	}
@@ -269,26 +269,32 @@ static void a_port_in_use_names_the_pod(void **state)
 	assert_null(strstr(assess("web"), "apart"));
 }
 
-static void a_late_check_is_known_by_its_flag_or_an_older_text(void **state)
+static void a_late_check_is_known_by_its_flag(void **)
 {
-	static const char *const reports[] = {
-		"'FailedChecks':3,'CheckCode':-1,'CheckLate':true",
-		"'FailedChecks':3,'CheckCode':-1,'CheckOutput':'Health check exceeded timeout (1s)'"
-	};
-	(void)state;
-	for (size_t i = 0; i < ARRAY_SIZE(reports); i++) {
-		anew();
-		report(add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 100), reports[i]);
-		expect("web", "warning health: the health check takes longer", "--health-timeout 65s");
-	}
+	report(add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 100),
+	       "'FailedChecks':3,'CheckCode':-1,'CheckLate':true");
+	expect("web", "warning health: the health check takes longer", "--health-timeout 65s");
+}
+
+static void a_complaint_of_the_runtime_names_what_is_at_fault(void **)
+{
+	web = add_service(1, "web", "'ContainerSpec':{'Mounts':[{'Source':'/f','Target':'/etc/f'}]}");
+	struct md_task *t = add_task(web, MD_TASK_FAILED, 2);
+	t->status.cause = CAUSE_MOUNT;
+	str_set(&t->status.err, "starting container failed: mount `/f` to `etc/f`: Not a directory");
+	expect("web", "error mount", "--mount-rm /etc/f ");
+
+	anew();
+	t = add_task(add_service(1, "web", ""), MD_TASK_FAILED, 2);
+	t->status.cause = CAUSE_CAPABILITY;
+	str_set(&t->status.err, "starting container failed: unknown capability `CAP_BPF`");
+	expect("web", "error capability", "--cap-drop CAP_BPF web");
 }
 
 static void the_words_of_a_check_do_not_make_it_late(void **state)
 {
 	(void)state;
 	struct md_task *t = add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 100);
-	struct md_node *n = store_tx_edit(tx, STORE_NODE, t->node.s);
-	n->description.level = MD_CAUSES_LEVEL;
 	report(t, "'FailedChecks':3,'CheckCode':1,'CheckOutput':'the query exceeded timeout'");
 	expect("web", "warning health", "the query exceeded timeout");
 	assert_null(strstr(assess("web"), "--health-timeout"));
@@ -406,7 +412,8 @@ int main(void)
 		TEST(no_empty_directory_is_advised_to_a_reader),
 		TEST(a_port_in_use_names_the_pod),
 		TEST(another_entrypoint_keeps_the_arguments),
-		TEST(a_late_check_is_known_by_its_flag_or_an_older_text),
+		TEST(a_late_check_is_known_by_its_flag),
+		TEST(a_complaint_of_the_runtime_names_what_is_at_fault),
 		TEST(the_words_of_a_check_do_not_make_it_late),
 		TEST(words_in_a_command_do_not_hide_that_it_changes_the_stack),
 		TEST(advice_for_a_stack_is_lines_for_its_file),

@@ -7,6 +7,7 @@
 #include "control/model/nodes/reboot.h"
 #include "control/model/objects/cluster.h"
 #include "control/model/volumes/volumes.h"
+#include "control/migrate/texts/task.h"
 #include "tests/support/why_world.h"
 
 #define MINUTE (60 * S)
@@ -385,8 +386,10 @@ static void a_machine_with_data_is_to_be_started_first(void **state)
 	struct md_volume_copy *c = LIST_ADD(&v->copies);
 	mesh_id_set(c->node.s, id('n', 2));
 	strs_add(&c->services, "db");
-	str_set(&add_pending(add_service(1, "db", ""))->status.err,
+	struct md_task *t = add_pending(add_service(1, "db", ""));
+	str_set(&t->status.err,
 	        "waits for volume rows on n2, which is down. To start empty: meshctl volume forget rows");
+	migrate_task_status(t);
 	node(2)->spec.availability = MD_AVAIL_DRAIN;
 	node(2)->status.state = MD_NODE_DOWN;
 	tells_once(10 * MINUTE, "error service db:", "To do: start n2, which has the data. Or, to start empty");
