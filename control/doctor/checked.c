@@ -12,8 +12,7 @@ static void tell(const struct doctor_check *c, const struct tally *t, struct doc
 	if (c->skipped)
 		strs_addf(&out->untried, "%s: %s", c->what, c->skipped);
 	else if (t->untried)
-		strs_addf(&out->untried, "%s: a node is of an older release or did not answer, or a task has ended",
-		          c->what);
+		strs_addf(&out->untried, "%s: a node did not answer, or a task has ended", c->what);
 	else if (t->opened && !t->failed)
 		strs_addf(&out->passed, "%s: %zu connection%s", c->what, t->opened, t->opened == 1 ? "" : "s");
 }

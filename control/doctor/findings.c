@@ -22,7 +22,6 @@ static SCHEMA(SF(1, ID, "NodeID", node, SCH_ALWAYS),
 static SCHEMA(SF(1, STR, "What", what, SCH_ALWAYS),
               SF(2, STR, "Where", where, SCH_ALWAYS),
               SF(3, STR, "Text", text, SCH_ALWAYS),
-              SF(4, BOOL, "Maybe", maybe, SCH_ALWAYS),
               SF(5, STRS, "Peers", peers, 0));
 #undef T
 #define T doctor_report
@@ -218,16 +217,14 @@ static const struct doctor_node *node_of(const struct survey *sv, const node_id 
 	return NULL;
 }
 
-/* Adds the firewall rules on d that drop this traffic with the other node, for sure or maybe. */
-static void blame(struct buf *b, const struct doctor_node *d, const struct doctor_node *other, const char *what,
-                  bool maybe)
+/* Adds the firewall rules on d that drop this traffic with the other node. */
+static void blame(struct buf *b, const struct doctor_node *d, const struct doctor_node *other, const char *what)
 {
 	size_t len = strlen(what);
 	LIST_EACH(&d->report.rules, const struct doctor_rule, r) {
 		if (r->what && strncmp(r->what, what, len) == 0 && (r->what[len] == ' ' || r->what[len] == '\0') &&
-		    r->maybe == maybe && (!r->peers.n || strs_has(&r->peers, other->id.s)))
-			buf_printf(b, "; on %s %s %s: %s (%s)", d->hostname, r->where,
-			           r->maybe ? "may drop it" : "drops it", r->text, r->what);
+		    (!r->peers.n || strs_has(&r->peers, other->id.s)))
+			buf_printf(b, "; on %s %s drops it: %s (%s)", d->hostname, r->where, r->text, r->what);
 	}
 }
 
@@ -235,11 +232,8 @@ static void blame(struct buf *b, const struct doctor_node *d, const struct docto
 static void blame_both(struct buf *b, const struct doctor_node *d, const struct doctor_node *to, const char *out,
                        const char *in)
 {
-	size_t before = b->len;
-	for (int maybe = 0; maybe < 2 && b->len == before; maybe++) {
-		blame(b, d, to, out, maybe);
-		blame(b, to, d, in, maybe);
-	}
+	blame(b, d, to, out);
+	blame(b, to, d, in);
 }
 
 void doctor_blame(struct buf *b, const struct doctor_node *d, const struct doctor_node *to, const char *what)
@@ -347,9 +341,8 @@ static void no_path(struct survey *sv, const struct doctor_node *d, const struct
 {
 	CLEAN_BUF struct buf b = { 0 };
 	CLEAN_FREE char *what = xasprintf("UDP port %u", sv->port + DOCTOR_NAT_PORT);
-	CLEAN_FREE char *mend = xasprintf("let %s in at the nodes that are not behind NAT, and out at the routers; "
-	                                  "upgrade nodes of older releases",
-	                                  what);
+	CLEAN_FREE char *mend =
+		xasprintf("let %s in at the nodes that are not behind NAT, and out at the routers", what);
 	doctor_blame(&b, d, to, what);
 	ADD_FOR_TWO(sv, FINDING_ERROR, FOUND_TUNNEL, d, to, mend,
 	            "tasks of the two cannot talk: %s is behind NAT, and gets no answer at %s from "
@@ -370,8 +363,8 @@ static void tunnel_way(struct survey *sv, const struct doctor_node *d, const str
 	}
 	CLEAN_BUF struct buf rules = { 0 };
 	CLEAN_FREE char *what = xasprintf("UDP port %u", sv->port);
-	blame(&rules, d, to, what, false);
-	blame(&rules, to, d, what, false);
+	blame(&rules, d, to, what);
+	blame(&rules, to, d, what);
 	if (rules.len || (!wrong_source(sv, d, to) && !wrong_source(sv, to, d)))
 		closed_port(sv, FOUND_TUNNEL, d, to, sv->port, "tasks of the two cannot talk");
 }

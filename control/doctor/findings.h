@@ -31,7 +31,6 @@ struct doctor_rule {
 	char *what;            /* "UDP port 4789 in"; "client 7" for that attempt of connections.h */
 	char *where;           /* "table inet filter, chain input" */
 	char *text;            /* "udp dport 4789 drop", "policy drop" */
-	bool maybe;            /* only from older nodes, which guess from the text of rules */
 	struct str_list peers; /* ids of the nodes whose packets it drops; none: not known */
 };
 struct doctor_report {

@@ -157,7 +157,7 @@ static bool in_firewall(const struct inquiry *q, const struct doctor_attempt *a,
 	for (size_t i = 0; a->kind == DOCTOR_OTHER && i < to->report.rules.n; i++) {
 		const struct doctor_rule *r = &to->report.rules.v[i];
 		/* A rule that drops sends no refusal. */
-		if (!streq(r->what, what) || r->maybe || (a->end != DOCTOR_SILENT && !strcasestr(r->text, "reject")))
+		if (!streq(r->what, what) || (a->end != DOCTOR_SILENT && !strcasestr(r->text, "reject")))
 			continue;
 		buf_printf(&s->text, "in the firewall of %s, %s: %s", to->hostname, r->where, r->text);
 		s->mend = "nothing, if that client is meant to be kept out; else change the rule";
@@ -436,9 +436,7 @@ static void report_counts(const struct inquiry *q, bool well, struct findings *o
 		           (a->end == DOCTOR_UNTRIED || (a->end != DOCTOR_OPENED && lacks_listener(q, a)));
 	}
 	if (untried)
-		buf_printf(&b,
-		           "; %zu were not tried: a node is of an older release or did not answer, or a task has ended",
-		           untried);
+		buf_printf(&b, "; %zu were not tried: a node did not answer, or a task has ended", untried);
 	if (q->plan->partial)
 		buf_puts(&b, "; these are a part of all, and the next run takes another");
 	put_names(&b, "; not tried, because they may sleep: ", &q->plan->sleepers);

@@ -5,11 +5,9 @@
 #include "control/doctor/checked.h"
 #include "control/model/labels/labels.h"
 #include "control/model/nodes/replace.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 
-#define LINES_MAX 12                   /* A service gets so many lines in each list. */
-#define UNANSWERED_LEVEL MD_GATE_LEVEL /* From this level on, nodes count all clients without an answer. */
+#define LINES_MAX 12 /* A service gets so many lines in each list. */
 
 static const struct doctor_checked *checked_of(const struct inquiry *q)
 {
@@ -91,9 +89,7 @@ static void tell_tasks(struct inquiry *q, const char *prefix, struct why_answer 
 static void tell_uncounted(struct inquiry *q, const char *prefix, struct why_answer *out)
 {
 	TASK_EACH(&q->running, t) {
-		const struct md_node *n = store_get(q->s, STORE_NODE, t->node.s);
-		bool old = n && n->description.level < MD_RELEASES_LEVEL;
-		const char *reason = old ? "its node is of an older release" : why_facts_of(q, t)->uncounted;
+		const char *reason = why_facts_of(q, t)->uncounted;
 		if (!reason)
 			continue;
 
@@ -168,19 +164,6 @@ static void tell_requests(struct inquiry *q, const char *prefix, struct why_answ
 		          prefix);
 }
 
-/* A request may come in at any node. */
-static void tell_older_node(struct inquiry *q, struct why_answer *out)
-{
-	if (!md_is_proxied(&q->service->spec.labels) && !q->service->endpoint.ports.n)
-		return;
-
-	STORE_EACH(q->s, STORE_NODE, struct md_node, n)
-		if (n->description.level < UNANSWERED_LEVEL && !md_node_absent(n)) {
-			strs_add_once(&out->unknown, "whether requests get no answer on the nodes of an older release");
-			return;
-		}
-}
-
 /* The short answer shows only the last line of checked, so the strongest evidence comes last. */
 void why_tell_checked(struct inquiry *q, struct why_answer *out)
 {
@@ -196,7 +179,6 @@ void why_tell_checked(struct inquiry *q, struct why_answer *out)
 	if (out->kind != WHY_CLUSTER) {
 		add_lines(&out->checked, prefix, &c->passed);
 		tell_requests(q, prefix, out);
-		tell_older_node(q, out);
 	}
 	if (out->kind != WHY_CLUSTER || out->untried.n < LINES_MAX) {
 		tell_uncounted(q, prefix, out);

@@ -143,7 +143,7 @@ static bool take_faults(struct inquiry *q, const struct md_node *n)
 	return has_disk;
 }
 
-/* An older node reports no faults, but has told the leader of its disk. */
+/* A node that has not answered has still told the leader of its disk. */
 static void assess_stored_disk(struct inquiry *q, const struct md_node *n)
 {
 	const struct md_disk *disk = n->description.disk;

@@ -2,7 +2,7 @@
 /*
  * Role: hides credentials in the JSON answers that read-only users get: options of volumes, log drivers and networks,
  *       and passwords in addresses that error texts repeat. It reads finished answers, so it also works on those of
- *       nodes that run an earlier release.
+ *       other nodes.
  * Pure: no state.
  */
 #pragma once

@@ -12,7 +12,6 @@
 #include "control/model/unsure.h"
 #include "control/api/engine/containers.h"
 #include "control/api/http/duplex.h"
-#include "control/model/objects/levels.h"
 
 #define ID_ANSWER_MAX 4096
 #define MASKED_MAX (4 * API_BODY_MAX)
@@ -386,10 +385,7 @@ static enum MHD_Result put_header(void *cls, enum MHD_ValueKind kind, const char
 	return MHD_YES;
 }
 
-/*
- * The other node must read exactly the request whose rights were checked here: one of an earlier release checks none.
- * False: a header is malformed.
- */
+/* The other node must read exactly the request whose rights were checked here. False: a header is malformed. */
 static bool put_request(struct req *r, const char *path, struct buf *out)
 {
 	struct line l = { .out = out, .before = '?' };
@@ -484,14 +480,6 @@ void forward_to(struct req *r, const char *node, const char *path)
 	                         request.len); /* the pipe takes it all; a body's size is limited */
 }
 
-static bool refuse_for_older_node(struct req *r, const struct md_node *n)
-{
-	if (r->route->fn != api_container_connect || !n || n->description.level >= MD_NETWORKING_LEVEL)
-		return false;
-	req_error(r, 501, "the container's node %s runs a version without port-forward: upgrade it", md_node_name(n));
-	return true;
-}
-
 bool forward_container(struct req *r)
 {
 	const struct md_task *found = NULL, *starting = NULL, *lost = NULL;
@@ -539,8 +527,6 @@ bool forward_container(struct req *r)
 	if (!found || (r->route->fn == api_container_inspect &&
 	               api_means_task(ref, found, found->status.container->container_id)))
 		return false;
-	if (refuse_for_older_node(r, store_get(s, STORE_NODE, found->node.s)))
-		return true;
 	const char *verb = strchrnul(path + 12, '/');
 	CLEAN_FREE char *there = xasprintf("%s/containers/%s%s", own, found->status.container->container_id, verb);
 	forward_to(r, found->node.s, there);

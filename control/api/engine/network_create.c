@@ -191,17 +191,6 @@ static void fill_spec(struct md_network_spec *s, const struct net_create *q)
 	}
 }
 
-/* Of a network that is encrypted. An older manager that leads would give it a VNI that is not. */
-static int check_encrypted(const struct store *s, const struct md_network_spec *spec, struct mesh_err *err)
-{
-	if (store_level(s) < 3)
-		return mesh_fail(
-			err, MESH_E_UNSUPPORTED,
-			"network '%s': encrypted networks need managers that all know them: upgrade the others",
-			spec->name);
-	return 0;
-}
-
 static int add(struct api *api, const struct store *s, struct store_tx *tx, struct net_create *q, struct mesh_err *err)
 {
 	if (store_by_name(s, STORE_NETWORK, q->name))
@@ -215,9 +204,7 @@ static int add(struct api *api, const struct store *s, struct store_tx *tx, stru
 	fill_spec(&spec, q);
 	if (store_cluster(s)->spec.encryption.networks && !is_lan(q))
 		smap_set(&spec.driver.options, "encrypted", "");
-	int rc = md_network_encrypted(&spec) ? check_encrypted(s, &spec, err) : 0;
-	if (!rc)
-		rc = admission_check_network(s, &spec, err);
+	int rc = admission_check_network(s, &spec, err);
 	if (rc) {
 		sch_clear(&md_network_spec_schema, &spec);
 		return rc;

@@ -201,7 +201,6 @@ void api_mesh_restore(struct req *r)
 	restore(r, RESTORE_PLAIN);
 }
 
-/* A drill has a route of its own, because an earlier daemon would ignore a parameter. */
 void api_mesh_drill(struct req *r)
 {
 	restore(r, RESTORE_DRILL);

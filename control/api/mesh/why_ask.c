@@ -44,7 +44,8 @@ static void finish(uv_timer_t *timer)
 	if (s && !w->awaited.count && !w->asked_callees && ask_callees(w, s))
 		return;
 	if (w->brief)
-		why_facts_hide_logs(&w->facts); /* An older node has sent them. */
+		why_facts_hide_logs(
+			&w->facts); /* Nodes send the output of checks for tasks that they have not read in full. */
 	w->done(w->arg, s && store_cluster(s) ? s : NULL, &w->facts);
 	uv_close((uv_handle_t *)timer, on_closed);
 }

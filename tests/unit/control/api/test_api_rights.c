@@ -8,7 +8,7 @@
 #define GUEST API_READ_ONLY_HEADER ": guest\r\n"
 #define CIFS "{\"Name\":\"local\",\"Options\":{\"type\":\"cifs\",\"o\":\"username=anna,password=hunter2,vers=3.0\"}}"
 
-/* ---- another node, which checks nothing, as one of an earlier release ---- */
+/* ---- another node, which checks nothing ---- */
 
 static struct api_pipe {
 	uv_timer_t timer;

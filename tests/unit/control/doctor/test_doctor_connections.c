@@ -349,9 +349,6 @@ static void firewalls(void **state)
 	expect(1, "It ends in the firewall of n2, chain raw: drop");
 	a->end = DOCTOR_REFUSED;
 	expect(1, "It ends between n1 and the data plane of n2");
-	a->end = DOCTOR_SILENT;
-	r->maybe = true;
-	expect(1, "It ends between n1 and the data plane of n2");
 }
 
 static void drops_of_that_connection_alone(void **state)
@@ -373,19 +370,18 @@ static void drops_of_that_connection_alone(void **state)
 	expect(1, "It ends in the data plane of n2, which drops it: banned (a banned client)");
 }
 
-/* Of the rules against the tunnel, those for other nodes are not named, nor unsure ones beside a sure one. */
+/* Of the rules against the tunnel, those for other nodes are not named. */
 static void tunnels(void **state)
 {
 	(void)state;
 	make_plan(0);
 	end_as(DOCTOR_SILENT, DOCTOR_TASKS, "");
-	for (size_t i = 0; i < 3; i++)
+	for (size_t i = 0; i < 2; i++)
 		*LIST_ADD(&nodes[1].report.rules) =
-			(struct doctor_rule){ xstrdup("UDP port 4789 in"), xasprintf("chain %zu", i), xstrdup("drop"),
-			                      i == 1 };
+			(struct doctor_rule){ xstrdup("UDP port 4789 in"), xasprintf("chain %zu", i), xstrdup("drop") };
 	strs_add(&nodes[1].report.rules.v[0].peers, id('n', 3));
 	expect(1,
-	       "in the tunnel between n1 and n2; on n2 chain 2 drops it: drop (UDP port 4789 in). 1 more ends there");
+	       "in the tunnel between n1 and n2; on n2 chain 1 drops it: drop (UDP port 4789 in). 1 more ends there");
 	for (size_t i = 0; i < 2; i++)
 		*LIST_ADD(&nodes[i].report.peers) =
 			(struct doctor_peer){ .node = nodes[1 - i].id, .tunnel = xstrdup("ok") };
@@ -404,8 +400,8 @@ static void virtual_ips(void **state)
 	expect(1, "It ends in the tunnel");
 }
 
-/* A node of an older release opens no listener, so its task refuses. */
-static void older_nodes(void **state)
+/* A node that does not answer opens no listener, so its task refuses. */
+static void silent_nodes(void **state)
 {
 	(void)state;
 	make_plan(0);
@@ -494,7 +490,7 @@ int main(void)
 		TEST(drops_of_that_connection_alone),
 		TEST(tunnels),
 		TEST(virtual_ips),
-		TEST(older_nodes),
+		TEST(silent_nodes),
 		TEST(one_service_with_a_name),
 		TEST(a_name_wakes_nobody),
 	};

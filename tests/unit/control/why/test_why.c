@@ -751,18 +751,6 @@ static void a_service_answers_for_its_split(void **state)
 	}
 }
 
-static void older_nodes_may_hide_requests_without_an_answer(void **state)
-{
-	(void)state;
-	for (unsigned level = 22; level <= 23; level++, anew()) {
-		add_named(1, "web", "shop.test");
-		for (unsigned k = 1; k <= 2; k++)
-			((struct md_node *)store_tx_edit(tx, STORE_NODE, id('n', k)))->description.level = level;
-		assess("web");
-		assert_int_equal(text_has_any(answer.unknown.v[answer.unknown.n - 1], "an older release"), level == 22);
-	}
-}
-
 static void a_trace_is_a_note_while_requests_succeed(void **state)
 {
 	static const char *const rows[][3] = {
@@ -859,7 +847,6 @@ int main(void)
 		TEST(a_failure_behind_a_proxy_shows_the_error_of_the_callee),
 		TEST(requests_without_an_answer_are_told),
 		TEST(a_service_answers_for_its_split),
-		TEST(older_nodes_may_hide_requests_without_an_answer),
 		TEST(a_trace_is_a_note_while_requests_succeed),
 		TEST(an_old_task_need_not_open_the_port_of_a_new_one),
 	};

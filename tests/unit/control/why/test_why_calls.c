@@ -5,9 +5,9 @@
 static void calls_that_no_node_counts_are_untried(void **state)
 {
 	(void)state;
-	add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 100);
+	report(add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 100), "'Uncounted':'its driver is nft'");
 	assess("web");
-	assert_true(strs_has(&answer.untried, "the calls of web.1 on n1: its node is of an older release"));
+	assert_true(strs_has(&answer.untried, "the calls of web.1 on n1: its driver is nft"));
 }
 
 static void attach(struct md_service *v, unsigned network, const char *alias)

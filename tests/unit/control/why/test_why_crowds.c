@@ -2,7 +2,6 @@
 /* What why says about the nodes of a stateful service's members, and when it suggests the label. */
 #include "control/model/labels/stateful.h"
 #include "control/model/objects/cluster.h"
-#include "control/model/objects/levels.h"
 #include "tests/support/why_world.h"
 
 static void it_names_the_node_with_most_members_and_the_wait(void **state)
@@ -28,7 +27,7 @@ static const char *advice_for(const char *hostname, const char *volume, const ch
 
 	anew();
 	struct md_cluster *cluster = store_tx_create(tx, STORE_CLUSTER, id('c', 1));
-	cluster->level = MD_MEMBERS_LEVEL;
+	cluster->level = STORE_LEVEL_OLDEST;
 	web = add_service(1, "web", spec);
 	if (label)
 		smap_set(&web->spec.labels, MD_LABEL_STATEFUL, label);
