@@ -65,15 +65,13 @@ struct compose {
 	struct cv *left_out;  /* {service: one of its profiles} */
 	/* For compose_plan, may be NULL: the service as the API lists it with its status, or NULL if there is none. */
 	const json_t *(*deployed)(void *arg, const char *name);
-	/* These two may be NULL too. Does the cluster keep folders as volumes (base/spec/folders.h)? */
+	/* These three may be NULL too. Does the cluster keep folders as volumes (base/spec/folders.h)? */
 	bool (*keeps_folders)(void *arg);
 	/*
 	 * Returns a file that a running task of the service has written into its own copy of the files at target, as
 	 * CONTAINER:PATH, or NULL.
 	 */
 	const char *(*written)(void *arg, const json_t *service, const char *target);
-	/* These two may be NULL too. Do the nodes prove their folders? */
-	bool (*proves_folders)(void *arg);
 	/* Returns the cluster's answer about these mounts (control/features/volumes/folders/deploy.h), or NULL. The caller owns it. */
 	json_t *(*folders)(void *arg, json_t *mounts);
 	void *deployed_arg;

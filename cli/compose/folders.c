@@ -13,11 +13,6 @@ bool plan_keeps_folders(struct plan *p)
 	return p->c->keeps_folders && p->c->keeps_folders(p->c->deployed_arg);
 }
 
-bool plan_proves_folders(struct plan *p)
-{
-	return p->c->proves_folders && p->c->proves_folders(p->c->deployed_arg);
-}
-
 static struct cv *services_of(const struct plan *p)
 {
 	return cv_get(p->c->root, "services");
@@ -65,7 +60,7 @@ static json_t *ask_cluster(struct plan *p)
 				                          relative_part(p, source), "ReadOnly", is_read_only(it->v)));
 		}
 
-	if (!json_array_size(mounts) || !plan_proves_folders(p))
+	if (!json_array_size(mounts) || !p->c->folders || !plan_keeps_folders(p))
 		return NULL;
 	return p->c->folders(p->c->deployed_arg, mounts);
 }
@@ -236,7 +231,7 @@ static const char *default_backup(struct plan *p, const struct cv *service, stru
 	/* A reader may start first, and must then count as a user of the folder already. */
 	if (!is_read_only(mount) || translate_has_writer(p, mount))
 		return "true";
-	return plan_proves_folders(p) && path_keeps_data(cv_at(mount, "source")) ? FOLDER_READ_ONLY : NULL;
+	return path_keeps_data(cv_at(mount, "source")) ? FOLDER_READ_ONLY : NULL;
 }
 
 /* The daemon sees only absolute paths, so labels tell it which ones are the stack's own. */

@@ -42,7 +42,7 @@ static bool is_kept_by_cluster(const struct shipping *s)
 	CLEAN_FREE char *label = xasprintf(FOLDER_LABEL "%s", cv_at(s->mount, "target"));
 	const json_t *labels = jo(plan_deployed(s->p, s->name), "Spec.Labels");
 
-	return streq(json_string_value(json_object_get(labels, label)), "true") && plan_proves_folders(s->p);
+	return streq(json_string_value(json_object_get(labels, label)), "true") && plan_keeps_folders(s->p);
 }
 
 /* A task must not start without the data that the tasks before it have written. */

@@ -15,4 +15,3 @@ bool translate_has_writer(struct plan *p, struct cv *mount);
 /* folders.c: its step for all services, after that of shipped.c. */
 void translate_folders(struct plan *p);
 bool plan_keeps_folders(struct plan *p);
-bool plan_proves_folders(struct plan *p);

@@ -6,7 +6,7 @@
 void restoring_print_note(struct cli *c)
 {
 	JSON_CLEAN restore = NULL;
-	if (api_get(c, &restore, NULL, RESTORING_PATH)) /* Nothing was restored, or the daemon is older. */
+	if (api_get(c, &restore, NULL, RESTORING_PATH)) /* Nothing was restored. */
 		return;
 
 	fflush(stdout);

@@ -212,7 +212,7 @@ static void take_signals(void)
 		signal(SIGHUP, SIG_IGN);
 }
 
-/* Configs are closed to read-only users, also at daemons of earlier releases. */
+/* Configs are closed to read-only users. */
 static int learn_rights(struct cli *c, struct dashboard *d, struct mesh_err *err)
 {
 	int rc = api_ping(c, err);

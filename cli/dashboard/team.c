@@ -22,13 +22,6 @@ static char *origin_of(const char *host)
 	return port && port != 443 ? xasprintf("%s:%u", origin, port) : TAKE(origin);
 }
 
-static int explain_missing(int rc, struct mesh_err *err)
-{
-	return rc && err->cause == CAUSE_NO_ROUTE
-	               ? mesh_fail(err, rc, "this daemon cannot let a team into a dashboard: upgrade it")
-	               : rc;
-}
-
 int team_link(struct cli *c, const char *url, const char *user, bool read_only, struct mesh_err *err)
 {
 	const char *rest = url_after(url, "https") ?: url;
@@ -42,7 +35,7 @@ int team_link(struct cli *c, const char *url, const char *user, bool read_only, 
 	JSON_CLEAN body = json_pack("{s:s,s:s,s:b}", "Dashboard", origin, "User", user, "ReadOnly", read_only);
 	int rc = api_post(c, body, &answer, err, "/_mesh/dashboard/tickets");
 	if (rc)
-		return explain_missing(rc, err);
+		return rc;
 	printf("%s/#enter=%s\n", origin, js(answer, "Ticket"));
 	return 0;
 }
@@ -64,7 +57,7 @@ int team_certificate(struct cli *c, const struct str_list *names, char **cert, c
 		json_array_append_new(json_object_get(body, "Names"), json_string(names->v[i]));
 	rc = api_post(c, body, &answer, err, "/_mesh/dashboard/certificate");
 	if (rc)
-		return mesh_wrap(err, explain_missing(rc, err), "no certificate for the dashboard (see --tls-cert)");
+		return mesh_wrap(err, rc, "no certificate for the dashboard (see --tls-cert)");
 	*cert = xstrdup(js(answer, "Certificate"));
 	return 0;
 }

@@ -107,9 +107,6 @@ int target_open(struct target *t, struct cli *c, const char *name, struct mesh_e
 	t->has_ready_check = json_object_get(jo(service, "Spec.Labels"), "mesh.ready") != NULL;
 	sem_init(&t->logins, 0, LOGINS);
 	rc = check(t, c, err);
-	if (rc && err->cause == CAUSE_NO_ROUTE)
-		return mesh_fail(err, MESH_E_UNSUPPORTED,
-		                 "the daemon at %s runs a version without port-forward: upgrade it", c->host);
 	if (rc || !t->sleeps)
 		return rc;
 	rc = thread_start(&thread, keep_awake, t);

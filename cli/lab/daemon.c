@@ -127,7 +127,7 @@ static int prepare_daemon(const void *arg, struct mesh_err *err)
 		return mesh_fail(err, -errno, "/");
 
 	(void)setenv("MESHD_CONFIG", "", 1); /* the machine's own daemon has that file */
-	/* No name in a lab is anybody's. A variable, because earlier releases would refuse the flag. */
+	/* No name in a lab is anybody's. */
 	(void)setenv("MESHD_PUBLIC_ACME", "off", 1);
 	/* Each node has its own volume plugins, and none of the machine. */
 	CLEAN_FREE char *plugins = xasprintf("%s/plugins", run);

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Prints what a package or an archive was built for, in the words of check.sh: release, arch, deb, distribution, libc.
 #   file   its name
-# Packages of 0.1.0 say less, and so does a Debian package on a machine without dpkg.
+# A Debian package says less on a machine without dpkg.
 file=${file:-}
 exec 2>/dev/null
 echo "begin 1"

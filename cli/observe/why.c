@@ -89,7 +89,7 @@ static int ask(struct cli *c, json_t **answer, struct mesh_err *err)
 		rc = api_get(c, answer, err, "/_mesh/why?name=%s&kind=%s&connect=%d", name, kind,
 		             !flag_bool(c, "no-connect"));
 	if (rc && err->cause == CAUSE_NO_ROUTE)
-		return mesh_fail(err, rc, "this daemon cannot explain: it is no meshd, or an older one");
+		return mesh_fail(err, rc, "this daemon cannot explain: it is no meshd");
 	if (rc != MESH_E_RUNTIME && rc != API_UNAVAILABLE)
 		return rc;
 	if (err->cause == CAUSE_NO_LEADER)
@@ -116,9 +116,7 @@ static const char *claim_of(const json_t *a)
 {
 	if (!jb(a, "Well") || !*js(a, "Name") || streq(js(a, "Kind"), "stack") || json_array_size(jo(a, "Findings")))
 		return "";
-	/* An older daemon connects to nothing, and has no such field. */
-	return !jo(a, "Untried") || json_array_size(jo(a, "Untried")) ? "; no fault was found, but not all was tried"
-	                                                              : "; nothing is wrong";
+	return json_array_size(jo(a, "Untried")) ? "; no fault was found, but not all was tried" : "; nothing is wrong";
 }
 
 static void print_summary(const json_t *escaped)

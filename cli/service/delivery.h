@@ -9,7 +9,7 @@
 
 #include "cli/core/command.h"
 
-/* Sets *delivered if all nodes have every change. It fails if the leader is too old to tell. */
+/* Sets *delivered if all nodes have every change. */
 int delivery_fetch(struct cli *c, bool *delivered);
 /* Adds the ids of the service's running tasks to the keys of `running`. It is called before a change. */
 void delivery_note_running(struct cli *c, const char *service, json_t *running);

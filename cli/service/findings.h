@@ -11,7 +11,7 @@
 /* named: begins with the name of what it is about. */
 void finding_print(FILE *to, const json_t *finding, bool named);
 
-/* Warns on stderr of files that no later task will get. kind: "service", "task" or "stack". An older daemon knows of none. */
+/* Warns on stderr of files that no later task will get. kind: "service", "task" or "stack". */
 void findings_warn_of_files(struct cli *c, const char *kind, const char *name);
 
 /* What a waiting command has reported. Zeroed, with c set, it is ready. */

@@ -46,13 +46,6 @@ char *change_text(const json_t *change)
 	return buf_take_str(&text);
 }
 
-static int explain_missing(int rc, struct mesh_err *err)
-{
-	return rc && err->cause == CAUSE_NO_ROUTE
-	               ? mesh_fail(err, rc, "this daemon keeps no history of services: upgrade it")
-	               : rc;
-}
-
 /* ---- history ---- */
 
 static void print_entry(const json_t *entry, bool oldest)
@@ -88,7 +81,7 @@ static int run_history(struct cli *c, struct mesh_err *err)
 	int rc = api_get(c, &all, err, "/_mesh/services/%s/history", name);
 
 	if (rc)
-		return explain_missing(rc, err);
+		return rc;
 	if (flag_given(c, "format"))
 		return inspect_print(all, flag_str(c, "format"), err);
 	printf("%-9s %-24s%s\n", "VERSION", "CREATED", "CHANGES");
@@ -125,7 +118,7 @@ int service_rollback_to(struct cli *c, const char *name, int64_t number, struct 
 		delivery_note_running(c, name, running);
 	int rc = api_post(c, NULL, &answer, err, "/_mesh/services/%s/rollback?to=%lld", arg, (long long)number);
 	if (rc)
-		return explain_missing(rc, err);
+		return rc;
 	EACH(warning, jo(answer, "Warnings"))
 		fprintf(stderr, "%s\n", js(warning, ""));
 	printf("%s\n", name);

@@ -217,7 +217,7 @@ static int update_networks(struct cli *c, json_t *spec, struct mesh_err *err)
 
 	if (!adds->n && !rms->n)
 		return 0;
-	/* Old daemons have the networks in the service's spec. */
+	/* Old docker clients put the networks in the service's spec. */
 	json_t *old = jo(spec, "Networks");
 	if (old && !jo(spec, TASK "Networks"))
 		jset(spec, TASK "Networks", json_incref(old));

@@ -386,7 +386,7 @@ static const json_t *deployed_service(void *arg, const char *name)
 	return NULL;
 }
 
-/* An earlier daemon lacks the route or the field. */
+/* Docker's engine lacks the route. */
 static bool keeps_folders(void *arg)
 {
 	struct deployed *d = arg;
@@ -404,13 +404,6 @@ static bool keeps_folders(void *arg)
 	if (!d->about)
 		d->about = json_object();
 	return jb(d->about, "KeepsFolders");
-}
-
-static bool proves_folders(void *arg)
-{
-	const struct deployed *d = arg;
-
-	return keeps_folders(arg) && jb(d->about, "ProvesFolders");
 }
 
 /* A user who may only read gets no answer, and cannot deploy either. */
@@ -445,14 +438,12 @@ int stack_files_plan(struct cli *c, struct stack_files *in, const char *stack, j
 	in->compose.deployed = c ? deployed_service : NULL;
 	in->compose.keeps_folders = c ? keeps_folders : NULL;
 	in->compose.written = c ? written : NULL;
-	in->compose.proves_folders = c ? proves_folders : NULL;
 	in->compose.folders = c ? folders : NULL;
 	in->compose.deployed_arg = &d;
 	int rc = compose_plan(&in->compose, stack, plan, err);
 	in->compose.deployed = NULL;
 	in->compose.keeps_folders = NULL;
 	in->compose.written = NULL;
-	in->compose.proves_folders = NULL;
 	in->compose.folders = NULL;
 	in->compose.deployed_arg = NULL;
 	json_decref(d.services);

@@ -17,7 +17,7 @@
 static int explain(int rc, struct mesh_err *err)
 {
 	if (rc && err->cause == CAUSE_NO_ROUTE)
-		return mesh_fail(err, rc, "this daemon cannot follow repositories or post releases: upgrade it");
+		return mesh_fail(err, rc, "this daemon cannot follow repositories or post releases");
 	return rc;
 }
 
@@ -42,11 +42,9 @@ static int read_variables(const struct str_list *given, json_t *out, struct mesh
 	return 0;
 }
 
-/* An earlier daemon would ignore the member. */
-static int read_file_secrets(struct cli *c, const char *stack, json_t *body, struct mesh_err *err)
+static int read_file_secrets(struct cli *c, json_t *body, struct mesh_err *err)
 {
 	const struct str_list *given = flag_list(c, "file-secret");
-	JSON_CLEAN about = NULL;
 
 	if (!given->n)
 		return 0;
@@ -58,11 +56,7 @@ static int read_file_secrets(struct cli *c, const char *stack, json_t *body, str
 		if (!equals || json_object_set_new(jo(body, "FileSecrets"), clean, json_string(equals + 1)))
 			return mesh_fail(err, MESH_E_USAGE, "--file-secret %s: write PATH=SECRET", given->v[i]);
 	}
-	int rc = api_get(c, &about, err, "/_mesh/stacks/%s", stack);
-	if (!rc && !jb(about, "ShipsFiles"))
-		return mesh_fail(err, MESH_E_UNSUPPORTED,
-		                 "--file-secret needs managers that all know it: upgrade them");
-	return rc;
+	return 0;
 }
 
 /* Puts the settings that flags name into body, except --file-secret. */
@@ -103,7 +97,7 @@ static int read_settings(struct cli *c, json_t *body, struct mesh_err *err)
 static int send_settings(struct cli *c, const char *stack, const char *route, json_t *body, struct mesh_err *err)
 {
 	JSON_CLEAN answer = NULL;
-	int rc = read_file_secrets(c, stack, body, err);
+	int rc = read_file_secrets(c, body, err);
 
 	if (rc)
 		return rc;
@@ -125,18 +119,11 @@ static int begin(struct cli *c, const char *stack, json_t *settings, struct mesh
 	return 0;
 }
 
-/* Earlier daemons have only the route "resume", which ignores all settings but the files from secrets. */
 static int resume(struct cli *c, const char *stack, json_t *settings, struct mesh_err *err)
 {
-	if (!json_object_size(settings))
-		return explain(send_settings(c, stack, "resume", settings, err), err);
+	const char *route = json_object_size(settings) ? "settings" : "resume";
 
-	int rc = send_settings(c, stack, "settings", settings, err);
-	if (rc && err->cause == CAUSE_NO_ROUTE)
-		return mesh_fail(err, MESH_E_USAGE,
-		                 "this daemon cannot change single settings: upgrade it, or give the URL and all "
-		                 "settings again");
-	return rc;
+	return explain(send_settings(c, stack, route, settings, err), err);
 }
 
 static const char *problem_of(const json_t *f)

@@ -16,9 +16,8 @@ static int fetch_history(struct cli *c, const char *stack, json_t **out, struct 
 
 	if (!rc)
 		rc = api_get(c, out, err, "/_mesh/stacks/%s", name);
-	if (rc == MESH_E_NOT_FOUND || (!rc && !jb(*out, "KeepsReleases")))
-		return mesh_fail(err, MESH_E_UNSUPPORTED,
-		                 "releases need managers that all know them: upgrade the others");
+	if (rc == MESH_E_NOT_FOUND)
+		return mesh_fail(err, MESH_E_UNSUPPORTED, "this daemon keeps no releases: it is no meshd");
 	if (!rc && !json_array_size(jo(*out, "Releases")))
 		return mesh_fail(err, MESH_E_NOT_FOUND, "stack %s has no releases: meshctl stack deploy makes one",
 		                 stack);
@@ -130,21 +129,6 @@ const struct command stack_history_command = {
 };
 
 /* ---- rollback ---- */
-
-/* 0: there is none. For a manager that does not name it, it is the last release before the newest that has not failed. */
-static int64_t way_back(const json_t *stack)
-{
-	const json_t *releases = jo(stack, "Releases");
-
-	if (jo(stack, "WayBack"))
-		return ji(stack, "WayBack");
-	for (size_t i = 1; i < json_array_size(releases); i++) {
-		const json_t *one = json_array_get(releases, i);
-		if (!streq(js(one, "State"), "failed") && !list_find(jo(one, "Services"), "State", "skipped"))
-			return ji(one, "Number");
-	}
-	return 0;
-}
 
 /* Brings a kept plan into the form of compose_plan. */
 static json_t *plan_of(const char *stack, const json_t *kept)
@@ -279,7 +263,7 @@ static int run_rollback(struct cli *c, struct mesh_err *err)
 		rc = fetch_history(c, r.stack, &stack, err);
 	if (rc)
 		return rc;
-	r.rollback_of = flag_given(c, "to") ? flag_int(c, "to") : way_back(stack);
+	r.rollback_of = flag_given(c, "to") ? flag_int(c, "to") : ji(stack, "WayBack");
 	if (r.rollback_of <= 0)
 		return mesh_fail(err, MESH_E_NOT_FOUND,
 		                 "stack %s has no such release to go back to: see meshctl stack history %s, and name "

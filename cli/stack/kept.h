@@ -13,7 +13,7 @@ extern const struct command stack_file_command, stack_edit_command;
 
 /* It starts zeroed, and needs kept_fini also after an error. */
 struct kept {
-	json_t *stack;   /* of GET /_mesh/stacks/NAME; NULL from an earlier daemon */
+	json_t *stack;   /* of GET /_mesh/stacks/NAME; NULL from Docker's engine */
 	json_t *specs;   /* see merge_specs */
 	json_t *source;  /* see source.h */
 	int64_t release; /* that source is from, or KEPT_RUNNING */

@@ -120,7 +120,7 @@ static void print_users(struct cli *c)
 	struct buf names = { 0 };
 
 	if (api_get(c, &users, NULL, "/_mesh/users") < 0)
-		return; /* an earlier release */
+		return; /* Docker's engine has no users. */
 	EACH(u, users) {
 		if (jb(u, "OldRoot"))
 			buf_printf(&names, " %s", js(u, "Name"));

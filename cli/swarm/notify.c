@@ -16,7 +16,7 @@
 static int explain(int rc, struct mesh_err *err)
 {
 	if (rc && err->cause == CAUSE_NO_ROUTE)
-		return mesh_fail(err, rc, "this daemon posts no notices: it is no meshd, or an older one");
+		return mesh_fail(err, rc, "this daemon posts no notices: it is no meshd");
 	return rc;
 }
 

@@ -31,7 +31,7 @@ void reboot_window_warn(struct cli *c)
 	JSON_CLEAN answer = NULL;
 	struct mesh_err ignored = { 0 };
 	if (api_get(c, &answer, &ignored, "/_mesh/reboots"))
-		return; /* An older manager lacks the route. */
+		return;
 
 	EACH(text, jo(answer, "Warnings"))
 		fprintf(stderr, "WARNING: %s\n", json_string_value(text) ?: "");

@@ -1,8 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """stack deploy, history and rollback with real daemons. The leader's decisions are in tests/unit/control/features/test_releases.c."""
 import json
-import os
 import re
+import select
+import socket
+import socketserver
+import threading
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
@@ -10,7 +14,7 @@ from typing import Any
 import pytest
 
 from docker_client import needs_client
-from meshlab import BUILD, IMAGE, MESHCTL, Lab, wait_for
+from meshlab import IMAGE, MESHCTL, Lab, wait_for
 
 pytestmark = pytest.mark.any_plane
 
@@ -233,15 +237,35 @@ def test_a_release_outlives_its_client_and_its_leader(fresh_lab: Any, tmp_path: 
     assert names(lab, k=other) == ["s_db", "s_web"]
 
 
-def test_managers_without_releases_get_the_steps_one_by_one(fresh_lab: Any) -> None:
-    lab = fresh_lab(nodes=1, env={"MESHD": os.path.join(BUILD, "before", "meshd")})
+class DockerRoutes(socketserver.BaseRequestHandler):
+    """Relays a connection to the daemon, which does not recognize its own routes in it."""
+    daemon = ""
+
+    def handle(self) -> None:
+        with socket.socket(socket.AF_UNIX) as there:
+            there.connect(self.daemon)
+            other = {self.request: there, there: self.request}
+            while data := (ready := select.select(list(other), [], [])[0][0]).recv(65536):
+                other[ready].sendall(data.replace(b"/_mesh/", b"/_none/"))
+
+
+@pytest.fixture
+def proxy(lab: Lab, tmp_path: Path) -> Iterator[str]:
+    DockerRoutes.daemon = lab.sock(1)
+    with socketserver.ThreadingUnixStreamServer(str(tmp_path / "s"), DockerRoutes) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield f"unix://{tmp_path}/s"
+        server.shutdown()
+
+
+def test_the_routes_of_docker_get_the_steps_one_by_one(lab: Lab, proxy: str) -> None:
     for word, last in ("one", "a"), ("two", "b"), ("three", "c"), ("three", "c"):
         file = text({"db": {}, last: {"deploy": {**QUICK, "replicas": 0}, "secrets": ["key"], "ports": ["8080:80"], "depends_on": ["db"]}},
                     secrets={"key": {"content": word}})
-        said = deploy(lab, file, "--prune")
-        assert "not all managers know releases" in said.stderr and names(lab) == [f"s_{last}", "s_db"] and lab.running("s_db")
+        said = lab.meshctl(1, "-H", proxy, "stack", "deploy", "-c", "-", "--prune", "s", stdin=file)
+        assert "only Docker's routes answer" in said.stderr and names(lab) == [f"s_{last}", "s_db"] and lab.running("s_db")
     assert said.stdout.count("is up to date") == 2 and names(lab, "secrets") == ["s_key.2", "s_key.3"]
-    assert "upgrade the others" in lab.meshctl(1, "stack", "history", "s", rc=1).stderr
+    assert "keeps no releases" in lab.meshctl(1, "-H", proxy, "stack", "history", "s", rc=1).stderr
 
 
 def test_an_earlier_rollback_of_a_service_fails_no_deploy(lab: Lab) -> None:

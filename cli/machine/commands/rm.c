@@ -133,7 +133,7 @@ static int check_no_pools(const struct rm *rm, struct mesh_err *err)
 	size_t i;
 	int rc = api_get(rm->cl.c, &pools, err, "/_mesh/pools");
 
-	if (rc && rc != MESH_E_NOT_FOUND && !rm->each.force) /* earlier releases have no pools */
+	if (rc && rc != MESH_E_NOT_FOUND && !rm->each.force) /* a daemon may be built without pools */
 		return rc;
 	json_array_foreach(pools, i, o)
 		if (jb(o, "Spec.Paused") && membership_restored(rm->cl.info))

@@ -10,7 +10,7 @@ extern const struct command cmd_machine_pool, cmd_pool_ls, cmd_pool_ps, cmd_pool
 /* The leader runs this one, for each call of a driver and each join (control/features/pools/job.h). */
 extern const struct command cmd_pool_job;
 
-/* All pools, as an array. The error tells of a daemon that is too old. */
+/* All pools, as an array. */
 int pools_get(struct cli *c, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
 /* The number of its machines in a state. */
 int64_t pool_machines_in(const json_t *pool, const char *state);

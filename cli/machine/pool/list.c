@@ -8,7 +8,7 @@ int pools_get(struct cli *c, json_t **out, struct mesh_err *err)
 {
 	int rc = api_get(c, out, err, POOLS);
 
-	return rc == MESH_E_NOT_FOUND ? mesh_fail(err, rc, "this daemon has no pools: upgrade it") : rc;
+	return rc == MESH_E_NOT_FOUND ? mesh_fail(err, rc, "this daemon has no pools") : rc;
 }
 
 int64_t pool_machines_in(const json_t *pool, const char *state)

@@ -144,7 +144,7 @@ static bool ships_files(const json_t *plan)
 	return false;
 }
 
-/* *answer stays NULL if the managers keep no releases. insist: also if the stack changes while it is compared. */
+/* *answer stays NULL if only Docker's routes answer. insist: also if the stack changes while it is compared. */
 static int admit(struct steps *s, json_t *pins, bool insist, json_t **answer, struct mesh_err *err)
 {
 	CLEAN_FREE char *name = url_dup(s->r->stack);
@@ -155,22 +155,22 @@ static int admit(struct steps *s, json_t *pins, bool insist, json_t **answer, st
 		return rc;
 	if (stack && s->r->if_version && !streq(s->r->if_version, js(stack, "Version")))
 		return mesh_fail(err, MESH_E_CONFLICT, "stack %s has changed meanwhile", s->r->stack);
-	if (ships_files(s->r->plan) && !jb(stack, "ShipsFiles"))
-		return mesh_fail(
-			err, MESH_E_UNSUPPORTED,
-			"a manager runs a version that cannot send mounted files to the nodes: upgrade all managers");
+	if (ships_files(s->r->plan) && !stack)
+		return mesh_fail(err, MESH_E_UNSUPPORTED,
+		                 "mounted files cannot be sent to the nodes, because only Docker's routes answer");
 	s->of_meshd = stack;
 	s->newest = ji(json_array_get(jo(stack, "Releases"), 0), "Number");
 	rc = find_steps(s, pins, err);
-	return rc || !jb(stack, "KeepsReleases") ? rc
-	                                         : send_release(s, insist ? "" : js(stack, "Version"), answer, err);
+	if (rc || !stack)
+		return rc;
+	return send_release(s, insist ? "" : js(stack, "Version"), answer, err);
 }
 
 static int carry_out(struct steps *s, const json_t *answer, struct mesh_err *err)
 {
 	if (!answer)
-		fprintf(stderr, "warning: not all managers know releases yet, so they check each service when its turn "
-		                "comes, and keep no history\n");
+		fprintf(stderr, "warning: only Docker's routes answer, so each service is checked when its turn comes, "
+		                "and no history is kept\n");
 	if (s->r->dry_run)
 		return preview_print(s, jo(answer, "Kept"), err);
 	return answer ? release_wait(s, jo(answer, "Release"), err) : stepwise_deploy(s, err);

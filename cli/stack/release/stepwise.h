@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: takes the steps one by one through the engine's routes, while not all managers know releases. */
+/* Role: takes the steps one by one through the engine's routes, where meshd's own cannot be reached. */
 #pragma once
 
 #include "cli/stack/release/steps.h"

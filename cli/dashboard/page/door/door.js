@@ -72,7 +72,7 @@ export function doorView(_, signal) {
 		];
 	}
 
-	return () => routes.status === 404 ? empty('outside', 'This manager has no front door', 'Its meshd is too old for names and addresses.') : [
+	return () => routes.status === 404 ? empty('outside', 'This manager has no front door', 'Its meshd was built without one.') : [
 		heading({ title: 'Front door', actions: [Boolean(routes.value?.Routes.length) && finder('Filter names'), actionButton('Create an address', createAddress)] }),
 		loaded(routes, names),
 		card('Addresses', loaded(addresses, list => list.length ? addressTable(list)

@@ -59,7 +59,7 @@ function navigation() {
 function troubleTitle(status, outage) {
 	if (status === 0) return 'No connection to meshctl';
 	if (status === 502) return 'No connection to the daemon';
-	if (status === 404) return 'This manager\'s meshd is too old for the dashboard';
+	if (status === 404) return 'The dashboard needs meshd';
 	if (outage === 'not-manager') return 'The dashboard needs a manager';
 	if (outage === 'no-leader') return 'The cluster has no leader';
 	return 'The cluster does not answer';

@@ -43,7 +43,7 @@ function localVolumes({ Labels, TaskTemplate }) {
 }
 
 /**
- * Asks for the directories whose files the next tasks will not get. An older daemon names none.
+ * Asks for the directories whose files the next tasks will not get.
  * @param {string} id of a service
  */
 function filesAtRisk(id) {

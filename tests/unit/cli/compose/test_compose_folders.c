@@ -5,7 +5,7 @@
 
 /* This stands in for the cluster and for the release, which has files at each path that ends with "tracked". */
 struct site {
-	bool older;
+	bool is_docker;
 	bool readme_is_gone;
 	const char *written;
 	json_t *plan; /* The last plan that has succeeded counts as deployed. */
@@ -55,7 +55,7 @@ static const json_t *site_deployed(void *arg, const char *name)
 
 static bool site_keeps_folders(void *arg)
 {
-	return !((const struct site *)arg)->older;
+	return !((const struct site *)arg)->is_docker;
 }
 
 static const char *site_written(void *arg, const json_t *service, const char *target)
@@ -110,7 +110,7 @@ static void each_kind_of_mount_gets_its_labels(void **state)
 {
 	static const char *const cases[][2] = {
 		{ "volumes: ['./data:/d']", "/shop/data|true|" },
-		{ "volumes: ['./data:/d:ro']", "/shop/data||" },
+		{ "volumes: ['./data:/d:ro']", "/shop/data|" FOLDER_READ_ONLY "|" },
 		{ "volumes: ['/mnt/data:/d']", "/mnt/data||" },
 		{ "volumes: [{type: bind, source: /mnt/data, target: /d, bind: {create_host_path: true}}]",
 		  "/mnt/data|false|" },
@@ -160,12 +160,12 @@ static void a_reader_gets_the_folder_of_its_writer(void **state)
 static void a_copy_with_writes_is_not_replaced(void **state)
 {
 	static const char db[] = "db: {image: x, volumes: ['./tracked:/d']}";
-	struct site s = { .older = true };
+	struct site s = { .is_docker = true };
 	(void)state;
 	assert_int_equal(deploy(&s, db), 0);
 	assert_mount(&s, "db", "||rw part");
 
-	s.older = false;
+	s.is_docker = false;
 	s.written = "1f:/d/rows";
 	assert_int_not_equal(deploy(&s, db), 0);
 	assert_non_null(strstr(s.err.msg, "meshctl cp 1f:/d"));
