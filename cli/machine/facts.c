@@ -18,6 +18,7 @@
 #define CLOCK_BAD_NS (5 * NS_PER_SEC)
 #define DISK_MIN_KB (300 << 10)
 #define DISK_LOW_KB (3 << 20)
+#define OLDEST_PEER "0.5.0" /* Later releases work with no node that is older. */
 #define PORTS "2377/tcp, 4789/tcp, 7946/tcp, 4789/udp, 4790/udp, 4792/udp and 4793/udp"
 
 /* ---- reading ------------------------------------------------------------------------------------- */
@@ -384,6 +385,34 @@ int facts_assess_driver(const json_t *node, struct mesh_err *err)
 	                 "it is a node, but has fallen back to the nft driver: %s. This is a fault of this build of "
 	                 "meshd: install another with `meshctl machine upgrade`, and report the verifier's line",
 	                 *failure ? failure : driver);
+}
+
+/* Compares the release of a version such as "0.5.0+20260301120000.g1a2b3c4" with OLDEST_PEER. */
+static int oldest_peer_cmp(const char *version)
+{
+	CLEAN_FREE char *release = xstrndup(version, strcspn(version, "+"));
+
+	return strverscmp(release, OLDEST_PEER);
+}
+
+/* A node that is down does not count. It can get the new release directly, because that opens all earlier states. */
+int facts_assess_peers(const json_t *nodes, const char *own, const char *release, struct mesh_err *err)
+{
+	if (oldest_peer_cmp(release) <= 0)
+		return 0;
+
+	EACH(n, nodes) {
+		const char *runs = js(n, "Description.Engine.EngineVersion");
+		if (streq(js(n, "ID"), own) || streq(js(n, "Status.State"), "down"))
+			continue;
+		if (*runs && oldest_peer_cmp(runs) < 0)
+			return mesh_fail(err, MESH_E_VERSION,
+			                 "meshd %s does not work with node %s, which runs %s. First take the cluster "
+			                 "to " OLDEST_PEER ", one version at a time: `meshctl machine upgrade --all "
+			                 "--package FILE`",
+			                 release, js(n, "Description.Hostname"), runs);
+	}
+	return 0;
 }
 
 unsigned facts_work(const json_t *facts, const struct wanted *w)

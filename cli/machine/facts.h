@@ -48,6 +48,11 @@ bool facts_assess_networks(const json_t *facts, const json_t *networks, json_t *
  * A kernel without eBPF is no failure.
  */
 int facts_assess_driver(const json_t *node, struct mesh_err *err) MESH_MUST_CHECK;
+/*
+ * Fails if a machine with this release could not work with another node, which runs a version before 0.5.0.
+ * nodes: the answer of /nodes, or NULL. own: the id of the machine's node, or "".
+ */
+int facts_assess_peers(const json_t *nodes, const char *own, const char *release, struct mesh_err *err) MESH_MUST_CHECK;
 
 enum work {
 	WORK_INSTALL = 1,

@@ -56,6 +56,17 @@ static json_t *names_taken(const struct fleet *f, const struct cluster *cl, cons
 	return names;
 }
 
+/* Returns false after it has added an error. */
+static bool assess_peers(const struct cluster *cl, struct machine *m)
+{
+	const char *release = m->work & WORK_INSTALL ? m->fleet->release : js(m->facts, "release");
+	struct mesh_err why = { 0 };
+
+	if (!facts_assess_peers(cl->nodes, m->node ?: "", release, &why))
+		return true;
+	return facts_add(m->findings, "error", "release", nullptr, "%s", why.msg);
+}
+
 static void assess(struct fleet *f, const struct cluster *cl, bool keep_firewall)
 {
 	JSON_CLEAN ids = cl->c ? json_object() : NULL;
@@ -87,6 +98,8 @@ static void assess(struct fleet *f, const struct cluster *cl, bool keep_firewall
 		m->work = facts_work(m->facts, &w) & (local ? WORK_JOIN : ~0u);
 		if (cl->c && !(m->work & WORK_JOIN))
 			m->node = xstrdup(facts_word(js(m->facts, "node"), 1, id));
+		if (ok && !local && m->work & (WORK_INSTALL | WORK_JOIN))
+			ok = assess_peers(cl, m);
 		if (ok && m->work & WORK_INSTALL)
 			ok = !package_find(&f->packages, m->facts, &m->package, &m->why) ||
 			     facts_add(m->findings, "error", "package", NULL, "%s", m->why.msg);

@@ -64,6 +64,16 @@ static int choose(struct cli *c, const struct cluster *cl, struct fleet *f, stru
 	return 0;
 }
 
+static int check_peers(const struct cluster *cl, const struct fleet *f, struct mesh_err *err)
+{
+	for (size_t i = 0; i < f->all.len; i++) {
+		int rc = facts_assess_peers(cl->nodes, f->all.data[i].node, f->release, err);
+		if (rc)
+			return mesh_wrap(err, rc, "nothing was upgraded");
+	}
+	return 0;
+}
+
 /* A manager that answers this has all changes that the others have. */
 static bool is_back(struct machine *m, struct mesh_err *err)
 {
@@ -164,6 +174,8 @@ static int run_upgrade(struct cli *c, struct mesh_err *err)
 		               c->host);
 	if (!rc)
 		rc = choose(c, &cl, &f, err);
+	if (!rc)
+		rc = check_peers(&cl, &f, err);
 	if (!rc)
 		fleet_each(&f, machine_check);
 	if (!rc && fleet_failed(&f))

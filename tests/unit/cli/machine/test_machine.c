@@ -322,6 +322,34 @@ static void drivers(void **)
 	}
 }
 
+static void no_release_is_skipped_beside_older_nodes(void **)
+{
+	static const struct {
+		const char *runs, *state, *own, *release;
+		bool refused;
+	} rows[] = {
+		{ "0.4.0+1.gabc", "ready", "", "0.6.0+3.gabc", true },
+		{ "0.4.0+1.gabc", "disconnected", "other", "0.10.0", true },
+		{ "0.1.0", "ready", "other", "0.6.0+3.gabc", true },
+		{ "0.4.0+1.gabc", "ready", "other", "0.5.0+2.gabc", false },
+		{ "0.4.0+1.gabc", "ready", "id1", "0.6.0+3.gabc", false },
+		{ "0.4.0+1.gabc", "down", "other", "0.6.0+3.gabc", false },
+		{ "0.5.0+2.gabc", "ready", "other", "0.6.0+3.gabc", false },
+		{ "", "unknown", "other", "0.6.0+3.gabc", false },
+	};
+
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		struct mesh_err err = { 0 };
+		JSON_CLEAN nodes =
+			json_pack("[{s:s,s:{s:s},s:{s:s,s:{s:s}}}]", "ID", "id1", "Status", "State", rows[i].state,
+		                  "Description", "Hostname", "n1", "Engine", "EngineVersion", rows[i].runs);
+		int rc = facts_assess_peers(nodes, rows[i].own, rows[i].release, &err);
+		assert_int_equal(rc, rows[i].refused ? MESH_E_VERSION : 0);
+		assert_int_equal(text_has_any(err.msg, "node n1"), rows[i].refused);
+	}
+	assert_int_equal(facts_assess_peers(nullptr, "", "0.6.0", nullptr), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -329,6 +357,7 @@ int main(void)
 		cmocka_unit_test(findings),
 		cmocka_unit_test(addresses),
 		cmocka_unit_test(drivers),
+		cmocka_unit_test(no_release_is_skipped_beside_older_nodes),
 		cmocka_unit_test(targets),
 		cmocka_unit_test(settings),
 		cmocka_unit_test(packages),
