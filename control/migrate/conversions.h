@@ -16,3 +16,8 @@ void migrate_task_causes(struct store_tx *tx);
 void migrate_node_causes(struct store_tx *tx);
 void migrate_failed_tasks(struct store_tx *tx);
 void migrate_certificate_causes(struct store_tx *tx);
+void migrate_replacements(struct store_tx *tx);
+void migrate_reboot_counts(struct store_tx *tx);
+void migrate_histories(struct store_tx *tx);
+void migrate_certificate_names(struct store_tx *tx);
+void migrate_found_releases(struct store_tx *tx);

@@ -6,11 +6,22 @@
 
 static void (*const conversions[])(struct store_tx *tx) = {
 	migrate_level,
+	/* Volumes and backups */
 	migrate_generations,
 	migrate_moves,
 	migrate_folders,
 	migrate_restore,
-	migrate_task_causes, migrate_node_causes, migrate_failed_tasks, migrate_certificate_causes,
+	/* Texts without codes */
+	migrate_task_causes,
+	migrate_node_causes,
+	migrate_failed_tasks,
+	migrate_certificate_causes,
+	/* Fields of another form */
+	migrate_replacements,
+	migrate_reboot_counts,
+	migrate_histories,
+	migrate_certificate_names,
+	migrate_found_releases,
 };
 
 bool migrate_store(struct store_tx *tx)

@@ -67,7 +67,6 @@ static enum sched_filter try_node(struct inquiry *q, const struct md_task *t, co
 	static const char *const without_detail[SCHED_FILTER_MAX] = {
 		[SCHED_MAX_REPLICAS] = "it has as many tasks of the service as --replicas-max-per-node allows",
 		[SCHED_RESOURCES] = "it lacks a generic resource that the service reserves",
-		[SCHED_HOST_NAMES] = "its meshd is too old for host names in mesh.allow.to",
 		[SCHED_POLICY] = "its driver does not enforce mesh.allow.*"
 	};
 	char text[SCHED_TEXT_MAX], detail[SCHED_TEXT_MAX];
@@ -286,9 +285,6 @@ static void mend_placement(struct inquiry *q, struct finding *f, const struct re
 		finding_mend(f, "give a node what the network needs: its parent link, its config-only network, the "
 		                "kernel's driver and a current meshd");
 		finding_command(f, "meshctl network ls   # on %s", host);
-		break;
-	case SCHED_HOST_NAMES:
-		finding_mend(f, "upgrade meshd on %s", host);
 		break;
 	case SCHED_MAX_REPLICAS:
 		finding_mend(f, "allow more tasks on a node, or ask for fewer");

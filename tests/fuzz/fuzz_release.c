@@ -9,7 +9,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 	CLEAN_FREE char *text = xstrndup((const char *)data, n);
 	CLEAN_BUF struct buf said = { 0 };
 	struct world w;
-	world_with_releases(&w, 1);
+	world_open(&w, 1);
 	for (char *rest = text, *line; (line = strsep(&rest, "\n"));) {
 		json_auto_t *body = NULL;
 		if (md_json_parse(line, strlen(line), &body, NULL) || world_release(&w, body, &said) >= 400)

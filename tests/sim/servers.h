@@ -9,7 +9,6 @@
 #include <sys/param.h>
 
 #include "control/model/labels/labels.h"
-#include "control/model/objects/levels.h"
 #include "dataplane/parts/outliers/detect.h"
 #include "tests/support/orch_services.h"
 
@@ -260,8 +259,6 @@ static struct site *site_new(uint64_t seed, struct program p)
 	x->p = p;
 	mesh_rng_seed(&x->rng, seed);
 	three_nodes(&x->w);
-	WORLD_EDIT(&x->w, STORE_CLUSTER, store_cluster(x->w.s)->meta.id, struct md_cluster, c,
-	           c->level = MD_BALANCE_LEVEL);
 	world_add_service(&x->w, "web", p.replicas, NULL);
 	if (p.affinity)
 		set_label(x, MD_LABEL_AFFINITY, "client");

@@ -6,7 +6,6 @@
  *
  * MESH_SIM_SEEDS: the number of seeds (default 300). MESH_SIM_SEED: only this one, with a trace on stderr.
  */
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "tests/sim/faults.h"
 #include "tests/support/test.h"
@@ -200,8 +199,6 @@ static void faulty(uint64_t seed, bool trace)
 	sim_open(&s, seed, seed % 50 == 0 ? 200 : 4 + seed % 9);
 	s.trace = trace;
 	s.faults = true;
-	WORLD_EDIT(&s.w, STORE_CLUSTER, store_cluster(s.w.s)->meta.id, struct md_cluster, c,
-	           c->level = MD_RELEASES_LEVEL);
 	services(&s, 3 + rnd(&s, 4));
 	at(&s, s.w.now + SEC, EV_CHAOS, "");
 	run_until(&s, s.w.now + 90 * SEC);

@@ -52,7 +52,7 @@ static bool is_at_rest(const struct world *w)
 		const struct md_service *svc = store_get(w->s, STORE_SERVICE, t->service.s);
 		if (!md_task_wanted(t))
 			continue;
-		if (!task_up(t) || md_task_replacement(t) || !node_usable(store_get(w->s, STORE_NODE, t->node.s)))
+		if (!task_up(t) || t->replacement || !node_usable(store_get(w->s, STORE_NODE, t->node.s)))
 			return false;
 		if (t->spec.force_update != svc->spec.task.force_update || svc->ready_before)
 			return false;

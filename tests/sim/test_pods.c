@@ -249,7 +249,6 @@ static void what_cannot_be_combined(void **state)
 	struct world w;
 	(void)state;
 	begin(&w, 1, 1);
-	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = 3);
 	shape.port = 8000;
 	world_add_service(&w, "web", 1, member);
 	refused(&w, "port 8000 is used by service 'web', too");

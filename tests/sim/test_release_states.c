@@ -213,7 +213,7 @@ static void test_what_has_completed_did_run_and_a_rollback_ends_there(void **sta
 	for (uint64_t seed = first; seed < first + n; seed++) {
 		struct team t = { .seed = seed, .newest = 1, .web = 1, .job = 1 };
 		mesh_rng_seed(&t.rng, seed);
-		world_with_releases(&t.w, seed);
+		world_open(&t.w, seed);
 		push(&t);
 		CHECK(&t, run_to_the_end(&t)->state == MD_RELEASE_COMPLETED);
 		for (int i = 0; i < ACTIONS; i++)
@@ -226,7 +226,7 @@ static void test_a_failed_release_is_not_completed_by_another_clients_update(voi
 {
 	struct team t = { .web = 1, .job = 1 };
 	(void)state;
-	world_with_releases(&t.w, 1);
+	world_open(&t.w, 1);
 	push(&t);
 	run_to_the_end(&t);
 	t.web = 4;

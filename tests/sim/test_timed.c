@@ -54,18 +54,12 @@ static int64_t at(const char *text)
 	return ns;
 }
 
-static void set_level(struct world *w, unsigned level)
-{
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = level);
-}
-
 /* A cluster of three nodes at this time, with the job of shape. */
 static void begin(struct world *w, const char *time)
 {
 	world_open(w, 1);
 	w->now = at(time);
 	orch_zones(w->b, berlin);
-	set_level(w, MD_JOB_MISSED_LEVEL);
 	world_add_node(w, "n1");
 	world_add_node(w, "n2");
 	world_add_service(w, "job", 0, timed);
@@ -396,25 +390,6 @@ static void the_leader_lacks_the_zone(void **state)
 	world_close(&w);
 }
 
-/* Managers of an earlier release are left a next time, and no field that they would lose. */
-static void earlier_managers(void **state)
-{
-	struct world w;
-	(void)state;
-	memset(&shape, 0, sizeof(shape));
-	shape.cron = "0 * * * *";
-	shape.zone = "Europe/Berlin";
-	begin(&w, "2026-12-20T12:30:00Z");
-	set_level(&w, MD_JOB_MISSED_LEVEL - 1);
-	go_to(&w, "2026-12-20T15:30:00Z");
-	world_new_leader(&w);
-	go_to(&w, "2026-12-20T16:30:00Z");
-	assert_int_equal(status(&w)->missed, 0);
-	assert_null(status(&w)->error);
-	assert_next(&w, "2026-12-20T16:00:00Z");
-	world_close(&w);
-}
-
 /* Random leaders, refused transactions and absences: a run for each time, or one for all that were missed. */
 static void at_random(void **state)
 {
@@ -463,7 +438,6 @@ int main(void)
 		cmocka_unit_test(at_random),
 		cmocka_unit_test(a_run_that_fails_ends),
 		cmocka_unit_test(the_leader_lacks_the_zone),
-		cmocka_unit_test(earlier_managers),
 		cmocka_unit_test(a_drain_takes_an_attempt),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

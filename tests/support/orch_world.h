@@ -67,7 +67,7 @@ WORLD_UNUSED static void world_open(struct world *w, uint64_t seed)
 	*w = (struct world){ .now = 1000 * NS_PER_SEC, .wake = INT64_MAX };
 	mesh_rng_seed(&w->rng, seed);
 	w->s = store_new();
-	struct md_cluster c = { 0 };
+	struct md_cluster c = { .level = store_level_known };
 	struct md_node n = { 0 };
 	n.spec.role = MD_ROLE_MANAGER;
 	n.status.state = MD_NODE_READY;

@@ -15,12 +15,6 @@ static struct mesh_rng *rng_of_world(void *w)
 	return &((struct world *)w)->rng;
 }
 
-static void world_with_releases(struct world *w, uint64_t seed)
-{
-	world_open(w, seed);
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = store_level_known);
-}
-
 /* Sends a release of the stack "s". Returns the status, and the answer or the error in said. */
 static int world_release(struct world *w, json_t *body, struct buf *said)
 {

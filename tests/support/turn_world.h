@@ -8,7 +8,6 @@
 #include "control/model/labels/labels.h"
 #include "control/model/labels/ready.h"
 #include "control/model/labels/stateful.h"
-#include "control/model/objects/levels.h"
 #include "tests/support/orch_services.h"
 
 #define EDIT_NODE(w, name, change) WORLD_EDIT(w, STORE_NODE, world_node(w, name)->meta.id, struct md_node, n, change)
@@ -113,13 +112,10 @@ static inline void open_cluster(struct world *w, uint64_t seed, int nodes)
 {
 	program = (struct program){ 0 };
 	world_open(w, seed);
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = MD_GATE_LEVEL);
 
-	for (int i = 0; i < nodes; i++) {
+	for (int i = 1; i < nodes; i++) {
 		CLEAN_FREE char *name = xasprintf("n%d", i);
-		if (i)
-			world_add_node(w, name);
-		EDIT_NODE(w, name, n->description.level = MD_MEMBERS_LEVEL);
+		world_add_node(w, name);
 	}
 }
 

@@ -14,7 +14,7 @@ const char *md_http_label_of(const struct str_map *labels, const char *route, co
 bool md_http_any_has(const struct str_map *labels, const char *key);
 /* Cheap. False: no route has this name. */
 bool md_http_may_have(const struct str_map *labels, const char *host);
-/* The first label that nodes below MD_RELEASES_LEVEL cannot serve, or NULL. */
+/* The first label that is an option of a route, or asks for the PROXY protocol; NULL: there is none. */
 const char *md_http_first_option(const struct str_map *labels);
 /* Prefixes err with the label that gives a route the key, or without a key with the route. route: NULL for the main one. */
 int md_http_blame(const char *route, const char *key, int code, struct mesh_err *err);

@@ -115,8 +115,7 @@ static void write_task_traffic(struct jw *w, const struct md_task *t)
 		md_json_write(w, &md_stop_wait_schema, t->stop_wait);
 	}
 	/* Clients take a task that is to be restarted for an outdated one. */
-	jw_kint(w, "SpecVersion",
-	        md_task_replacement(t) == MD_REPLACEMENT_RESTART ? 0 : (int64_t)t->spec_version.index);
+	jw_kint(w, "SpecVersion", t->replacement == MD_REPLACEMENT_RESTART ? 0 : (int64_t)t->spec_version.index);
 	jw_close(w, '}');
 }
 
@@ -132,8 +131,10 @@ void api_mesh_service_inspect(struct req *r)
 	jw_kint(&w, "SpecVersion", (int64_t)sv->spec_version.index);
 	/* Tasks that may still be moved, and tasks that are moving. */
 	int64_t left = (int64_t)sv->rebalance;
-	for (size_t i = 0; i < l.n; i++)
-		left += md_task_wanted(l.v[i]) && md_task_replacement(l.v[i]);
+	for (size_t i = 0; i < l.n; i++) {
+		const struct md_task *t = l.v[i];
+		left += md_task_wanted(t) && t->replacement;
+	}
 	jw_kint(&w, "Rebalance", left);
 	jw_kopen(&w, "Tasks", '[');
 	for (size_t i = 0; i < l.n; i++)

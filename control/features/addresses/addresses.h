@@ -15,7 +15,6 @@
 #define ADDRESS_CHECK_NS (15 * NS_PER_SEC)   /* until one node must have checked a new address */
 #define ADDRESS_LAGGARDS_NS (3 * NS_PER_SEC) /* until the others need not */
 #define ADDRESS_MOVE_NS (10 * NS_PER_SEC)    /* until the target of a move must hold it */
-#define ADDRESS_PROXY_NS (10 * NS_PER_SEC)   /* until an older node whose proxy has a problem loses it */
 #define ADDRESS_REFUSED_NS (60 * NS_PER_SEC) /* a refused one stays, so that its creator learns why */
 
 /* ---- requests.c ---- */

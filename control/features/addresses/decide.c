@@ -3,7 +3,6 @@
 #include "base/core/mem.h"
 #include "control/features/addresses/addresses.h"
 #include "control/model/nodes/replace.h"
-#include "control/model/objects/levels.h"
 
 struct step {
 	struct store_tx *tx;
@@ -205,36 +204,12 @@ static bool should_go_to_encrypting_node(const struct step *p)
 	return to && to->description.wireguard.n && !address_unfit(p->s, p->a, to) && !address_fault(p->a, to);
 }
 
-/* Nodes of earlier releases do not give way by themselves when their proxy has a problem. */
-static void avoid_broken_proxies(struct step *p)
-{
-	struct md_address *a = p->a;
-	CLEAN_STRS struct str_list others = { 0 };
-	bool sound = false;
-	for (size_t i = 0; i < a->nodes.n; i++) {
-		const struct md_node *n = node_of(p, a->nodes.v[i]);
-		bool able = !address_unable(a, n), has_clients = a->routed || streq(n->meta.id, a->holder.s);
-		sound |= able && !address_lacks_proxy(n);
-		if (n->description.level >= MD_RELEASES_LEVEL || !(able && has_clients && address_lacks_proxy(n)))
-			strs_add(&others, n->meta.id);
-	}
-	if (!sound || others.n == a->nodes.n) {
-		a->waits_since = 0;
-	} else if (waited(p, ADDRESS_PROXY_NS)) {
-		struct str_list all = a->nodes;
-		a->nodes = others;
-		others = all;
-	}
-}
-
 static void keep(struct step *p)
 {
 	struct md_address *a = p->a;
 	follow_holder(p);
 	if (!ID_EMPTY(a->target))
 		follow_move(p);
-	if (ID_EMPTY(a->target))
-		avoid_broken_proxies(p);
 	if (ID_EMPTY(a->target) && (!strs_has(&a->nodes, a->holder.s) || should_go_to_encrypting_node(p)))
 		relieve_holder(p);
 	if (!ID_EMPTY(a->target)) {

@@ -6,7 +6,6 @@
 #include "control/model/labels/egress.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
@@ -24,10 +23,9 @@ static int check_address(const struct store *s, const struct ip_addr *ip, struct
 		                 LABEL "%s is no address of the cluster: add it with meshctl address create %s", text,
 		                 text);
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
-		if (n->description.level >= MD_NETWORKING_LEVEL && !address_excludes(a, n))
+		if (!address_excludes(a, n))
 			return 0;
-	return mesh_fail(err, MESH_E_INVALID,
-	                 LABEL "no node that may hold %s runs a version with this label: upgrade them first", text);
+	return mesh_fail(err, MESH_E_INVALID, LABEL "no node may hold %s", text);
 }
 
 static int check_networks(const struct store *s, const struct md_service_spec *spec, struct mesh_err *err)
@@ -70,8 +68,6 @@ int egress_admit(const struct admission *a, const struct md_service_spec *spec, 
 {
 	if (!smap_get(&spec->labels, MD_LABEL_EGRESS))
 		return 0;
-	if (store_level(a->store) < MD_NETWORKING_LEVEL)
-		return mesh_fail(err, MESH_E_INVALID, LABEL "needs a version of meshd that not all managers run yet");
 	const struct dp_egress e = md_egress_of(&spec->labels);
 	bool changes = !old || !md_egress_same(&old->spec.labels, &spec->labels);
 	int rc = check_networks(a->store, spec, err);

@@ -6,7 +6,6 @@
 #include "control/model/network/address.h"
 #include "control/model/labels/egress.h"
 #include "control/model/nodes/replace.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 #include "dataplane/state/egress.h"
 
@@ -23,7 +22,7 @@ static const struct md_node *holder_of(const struct inquiry *q, const struct md_
 {
 	const struct md_node *n = a ? store_get(q->s, STORE_NODE, a->holder.s) : NULL;
 	const struct dp_address_status *st = n && !md_node_absent(n) ? md_address_status(n, a) : NULL;
-	return st && st->state == DP_ADDRESS_HELD && n->description.level >= MD_NETWORKING_LEVEL ? n : NULL;
+	return st && st->state == DP_ADDRESS_HELD ? n : NULL;
 }
 
 static void assess_tasks(struct inquiry *q, const struct md_address *a)
@@ -84,8 +83,7 @@ static void plan_echoes(struct planner *pl, const struct md_service *v, const st
 	char text[IP_ADDR_TEXT_MAX];
 	const struct md_address *a = store_by_name(pl->s, STORE_ADDRESS, ip_addr_format(ip, text));
 	const struct md_node *holder = a ? store_get(pl->s, STORE_NODE, a->holder.s) : NULL;
-	if (!holder || holder->description.level < MD_BALANCE_LEVEL || smap_get(&v->spec.labels, MD_LABEL_ALLOW_TO) ||
-	    planner_may_sleep(v))
+	if (!holder || smap_get(&v->spec.labels, MD_LABEL_ALLOW_TO) || planner_may_sleep(v))
 		return;
 
 	CLEAN_VEC struct planner_tasks tasks = { 0 };

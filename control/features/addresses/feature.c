@@ -9,7 +9,6 @@
 #include "control/manager/store/restoring.h"
 #include "control/model/labels/egress.h"
 #include "control/model/labels/labels.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 
 struct state {
@@ -79,8 +78,10 @@ static bool fill_address(const struct store *s, const struct world_ref *ref, voi
 	return true;
 }
 
-static const struct world_kind kinds[] = { { 'a', MD_ADDRESS_LEVEL, &world_dataplane, name_address, fill_address },
-	                                   { 0 } };
+static const struct world_kind kinds[] = {
+	{ .letter = 'a', .list = &world_dataplane, .name = name_address, .fill = fill_address },
+	{ 0 },
+};
 
 static void mark(struct disp *d, const struct store_event *ev)
 {
@@ -90,11 +91,6 @@ static void mark(struct disp *d, const struct store_event *ev)
 static bool outdates(const struct str_map *new, const struct str_map *labels)
 {
 	return !md_egress_same(new, labels);
-}
-
-static unsigned level_of(const char *key)
-{
-	return streq(key, MD_LABEL_EGRESS) ? MD_NETWORKING_LEVEL : 0;
 }
 
 extern const struct route addresses_routes[];
@@ -111,7 +107,6 @@ const struct feature addresses_feature = {
 	.kinds = kinds,
 	.mark = mark,
 	.outdates = outdates,
-	.label_level = level_of,
 	.routes = addresses_routes,
 	.findings = &addresses_findings,
 	.node = &addresses_node,

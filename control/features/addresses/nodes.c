@@ -7,7 +7,6 @@
 #include "control/manager/scheduler/scheduler.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/publish.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 
@@ -47,10 +46,8 @@ bool address_is_on_link(const struct md_node *n, const char *addr)
 const char *address_excludes(const struct md_address *a, const struct md_node *n)
 {
 	struct constraints c;
-	if (n->description.level < MD_ADDRESS_LEVEL)
-		return "runs a version without addresses of the cluster";
-	if (a->senders.n && n->description.level < MD_NETWORKING_LEVEL)
-		return "runs a version without mesh.egress";
+	if (!n->description.hostname)
+		return "has never connected";
 	if (!a->routed && !address_is_on_link(n, a->addr))
 		return "is not on its link";
 	bool meets = !constraints_parse(&a->constraints, &c, NULL) && constraints_unmet(&c, n) < 0;

@@ -160,16 +160,11 @@ static void warn(struct str_list *warnings, char *text)
 
 static void add_warnings(const struct store *s, const struct md_address *a, bool asked_routed, struct str_list *out)
 {
-	size_t earlier = 0;
 	if (a->routed && !asked_routed)
 		warn(out,
 		     xasprintf("no node has %s on a link, so it is routed: clients reach it only if a router or your "
 		               "cloud sends it to the nodes",
 		               a->addr));
-	STORE_EACH(s, STORE_NODE, struct md_node, n)
-		earlier += n->description.level < MD_ADDRESS_LEVEL && n->status.state == MD_NODE_READY;
-	if (earlier)
-		warn(out, xasprintf("%zu of the nodes cannot hold it until they are upgraded", earlier));
 	STORE_EACH(s, STORE_NETWORK, struct md_network, n)
 		if (n->spec.ingress && !n->spec.ipv6_enabled && strchr(a->addr, ':'))
 			strs_add(out,
@@ -193,10 +188,6 @@ int address_create(struct store_tx *tx, const char *id, const struct md_address 
 	int rc = parse(asked->addr, addr, err);
 	if (rc)
 		return rc;
-	if (store_level(s) < MD_ADDRESS_LEVEL)
-		return mesh_fail(
-			err, MESH_E_UNSUPPORTED,
-			"a manager runs a version without addresses of the cluster: upgrade all managers first");
 	rc = admission_check_constraints(&asked->constraints, err);
 	if (rc)
 		return rc;

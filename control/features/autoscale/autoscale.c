@@ -30,7 +30,6 @@ struct sum {
 	uint64_t connect_ns; /* mean time to connect; 0: unknown */
 	uint64_t untimed;    /* connections, thousandths a second, of nodes that have not measured it */
 	bool asked;
-	bool blind; /* a node does not count arrivals */
 };
 
 struct need {
@@ -53,7 +52,6 @@ static struct sum add_up(const struct autoscale_now *in)
 		s.cpu += l->cpu;
 		s.ended += l->ended;
 		s.asked |= l->asked;
-		s.blind |= !l->arrivals;
 		s.waiting += l->waiting < l->open ? l->waiting : l->open;
 		if (l->connect_ns) {
 			timed += l->rate;
@@ -219,7 +217,7 @@ static void by_latency(const struct autoscale_now *in, struct autoscale_memory *
 		by_answers(in, m, s, percent, n);
 		return;
 	}
-	if (!s->connect_ns && s->untimed >= CONNECTS_MIN) { /* nodes of an older release */
+	if (!s->connect_ns && s->untimed >= CONNECTS_MIN) {
 		if (!n->why[0])
 			consider(n, in->target, "no node measures how soon connections open");
 		return;
@@ -370,7 +368,7 @@ static void count_arrivals(const struct autoscale_now *in, const struct sum *s, 
 static bool new_tasks_get_clients(const struct autoscale_now *in, const struct sum *s,
                                   const struct autoscale_arrivals *a)
 {
-	return in->want.balanced || s->blind || !s->open || in->requests >= REQUESTS_MIN || a->rises >= RISES_MIN ||
+	return in->want.balanced || !s->open || in->requests >= REQUESTS_MIN || a->rises >= RISES_MIN ||
 	       (a->seconds >= ARRIVAL_SECONDS && a->all - a->most >= ARRIVALS_MIN);
 }
 
@@ -416,7 +414,7 @@ void autoscale_choose(const struct autoscale_now *in, struct autoscale_memory *m
 	bool lacks = within(in, more.tasks) > in->target;
 	if (lacks) {
 		count_arrivals(in, &s, &m->arrivals);
-		if (arrived_after(in, m->arrivals.at) && !s.blind)
+		if (arrived_after(in, m->arrivals.at))
 			later(out, in->now + NS_PER_SEC);
 	} else {
 		m->arrivals = (struct autoscale_arrivals){ 0 };

@@ -73,8 +73,6 @@ void autoscaler_retry(struct feature_ctx *c)
 
 void autoscaler_on_event(struct feature_ctx *c, const struct store_event *ev)
 {
-	if (ev->object == STORE_CLUSTER)
-		autoscaler_retry(c); /* the level may have risen */
 	if (ev->object != STORE_SERVICE)
 		return;
 	struct autoscaler *a = c->data;
@@ -369,7 +367,6 @@ static int64_t decide(struct orch *orch, struct scaled *m, const struct md_servi
 	CLEAN_FREE struct autoscale_load *loads = present_loads(orch, m, &in.n);
 	in.loads = loads;
 	add_up_requests(orch, m, &in);
-	in.want.balanced |= store_level(orch->s) < SCALE_WITHHELD_LEVEL; /* no task is withheld without a word */
 	int update = svc->update_status ? svc->update_status->state : MD_UPDATE_NONE;
 	in.updating |= update == MD_UPDATE_UPDATING || update == MD_UPDATE_ROLLBACK_STARTED;
 	if (sleep_choose(&in, svc->scale->since, m->called, &c)) {
@@ -410,7 +407,7 @@ static void step_service(struct orch *orch, struct scaled *m)
 	/* The change that gives a service its struct md_scale leads to another step. */
 	m->scale_at = svc && svc->scale ? decide(orch, m, svc) : NEVER;
 	svc = store_tx_get(orch->tx, STORE_SERVICE, m->id);
-	if (svc && !scale_follows(svc) && store_level(orch->s) >= SCALE_LEVEL)
+	if (svc && !scale_follows(svc))
 		scale_follow(orch_edit_service(orch, m->id), orch->now);
 }
 

@@ -10,10 +10,6 @@
 #include "control/model/objects/service.h"
 #include "dataplane/state/state.h"
 
-/* The level of the store that has struct md_scale. */
-#define SCALE_LEVEL 3
-#define SCALE_WITHHELD_LEVEL 8 /* and md_scale.withheld */
-
 /* Records a decision and its reason. */
 void scale_set(struct md_scale *s, uint64_t target, int64_t now, const char *why);
 /* Does the service have a struct md_scale if its labels ask for one, with a target that they allow? */

@@ -6,8 +6,6 @@
 #include "control/model/objects/common.h"
 #include "dataplane/state/port_fault.h"
 
-#define EJECT_ERRORS_LEVEL 17 /* of the store, and of the nodes whose proxies follow mesh.eject.errors */
-
 /* A task that serves. */
 struct eject_task {
 	const struct md_task *task;

@@ -7,7 +7,6 @@
 #include "control/manager/admission/admission.h"
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/model/labels/labels.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
 #include "dataplane/state/listener.h"
@@ -21,29 +20,19 @@ static bool publishes_sctp(const struct md_service_spec *spec)
 	return false;
 }
 
-static int admit_sctp(const struct admission *a, const struct md_service_spec *spec, struct mesh_err *err)
+static int admit_sctp(const struct md_service_spec *spec, struct mesh_err *err)
 {
 	struct md_autoscale scale;
 	if (!publishes_sctp(spec))
 		return 0;
-	if (store_level(a->store) < MD_BALANCE_LEVEL)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "EndpointSpec: SCTP needs a version of meshd that not all managers run yet");
 	if (md_autoscale_of(spec, &scale) && !scale.min)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "label " MD_LABEL_AUTOSCALE ": SCTP cannot wake a service: keep at least 1 task");
-
-	admission_warn_of_nodes(a, MD_BALANCE_LEVEL, "SCTP, and neither publishes nor serves that port");
 	return 0;
 }
 
-static int admit_errors(const struct admission *a, const struct str_map *l, const struct md_service *old,
-                        struct mesh_err *err)
+static int admit_errors(const struct str_map *l, struct mesh_err *err)
 {
-	if (smap_get(l, MD_LABEL_EJECT_ERRORS) && store_level(a->store) < EJECT_ERRORS_LEVEL)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "label " MD_LABEL_EJECT_ERRORS
-		                 ": needs a version of meshd that not all managers run yet");
 	if (!md_avoids_errors(l))
 		return 0;
 	if (!md_is_proxied(l))
@@ -55,24 +44,18 @@ static int admit_errors(const struct admission *a, const struct str_map *l, cons
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "label " MD_LABEL_EJECT_ERRORS ": with " MD_LABEL_AFFINITY
 		                 ", clients keep their task: remove one of the two");
-
-	if (!old || !md_avoids_errors(&old->spec.labels))
-		admission_warn_of_nodes(a, EJECT_ERRORS_LEVEL,
-		                        MD_LABEL_EJECT_ERRORS ", and its proxy treats all tasks alike");
 	return 0;
 }
 
 static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
                          struct mesh_err *err)
 {
+	(void)a;
+	(void)old;
 	const struct str_map *l = &spec->labels;
-	const char *label = smap_get(l, MD_LABEL_BALANCE) ? MD_LABEL_BALANCE : MD_LABEL_EJECT;
-	if (smap_get(l, label) && store_level(a->store) < MD_BALANCE_LEVEL)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "label %s: needs a version of meshd that not all managers run yet", label);
-	int rc = admit_sctp(a, spec, err);
+	int rc = admit_sctp(spec, err);
 	if (!rc)
-		rc = admit_errors(a, l, old, err);
+		rc = admit_errors(l, err);
 	if (rc || !md_by_load(l))
 		return rc;
 
@@ -81,8 +64,6 @@ static int admit_service(const struct admission *a, const struct md_service_spec
 		                 "label " MD_LABEL_BALANCE
 		                 ": with the endpoint mode dnsrr, callers choose a task themselves: "
 		                 "use the mode vip");
-	if (!old || !md_by_load(&old->spec.labels))
-		admission_warn_of_nodes(a, MD_BALANCE_LEVEL, MD_LABEL_BALANCE ", and does not measure its tasks");
 	return 0;
 }
 

@@ -6,40 +6,22 @@
 #include "control/manager/dispatcher/world.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/labels.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
-
-/* Tasks that run stay where they are when a label changes. */
-static int check_nodes(const struct store *s, const struct md_service *svc, struct mesh_err *err)
-{
-	struct store_list tasks = store_tasks_of_service(s, svc->meta.id);
-	for (size_t i = 0; i < tasks.n; i++) {
-		const struct md_task *t = tasks.v[i];
-		const struct md_node *n = store_get(s, STORE_NODE, t->node.s);
-		if (n && md_task_wanted(t) && n->description.level < MD_NETWORKING_LEVEL)
-			return mesh_fail(err, MESH_E_CONFLICT,
-			                 "mesh.bandwidth.*: a task runs on node '%s', whose meshd has no such limits: "
-			                 "upgrade it, or move the task first with a constraint",
-			                 md_node_name(n));
-	}
-	return 0;
-}
 
 static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
                          struct mesh_err *err)
 {
+	(void)a;
+	(void)old;
 	if (!md_has_bandwidth(&spec->labels))
 		return 0;
-	if (store_level(a->store) < MD_NETWORKING_LEVEL)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "mesh.bandwidth.*: needs a version of meshd that not all managers run yet");
 	LIST_EACH(&spec->task.networks, const struct md_network_config, on)
 		if (streq(on->target, "host"))
 			return mesh_fail(err, MESH_E_INVALID,
 			                 "mesh.bandwidth.*: a task on the network 'host' has no interfaces of its own: "
 			                 "use another network, and publish its ports with mode=host");
-	return old && !md_has_bandwidth(&old->spec.labels) ? check_nodes(a->store, old, err) : 0;
+	return 0;
 }
 
 static void name_limits(const struct world_ref *ref, bool del, void *change)
@@ -63,17 +45,14 @@ static bool fill_limits(const struct store *s, const struct world_ref *ref, void
 	return valid;
 }
 
-static const struct world_kind kinds[] = { { 'w', MD_NETWORKING_LEVEL, &world_dataplane, name_limits, fill_limits },
-	                                   { 0 } };
+static const struct world_kind kinds[] = {
+	{ .letter = 'w', .list = &world_dataplane, .name = name_limits, .fill = fill_limits },
+	{ 0 },
+};
 
 static void mark(struct disp *d, const struct store_event *ev)
 {
 	disp_mark_stored(d, 'w', STORE_SERVICE, ev);
-}
-
-static unsigned level_of(const char *key)
-{
-	return starts_with(key, "mesh.bandwidth.") ? MD_NETWORKING_LEVEL : 0;
 }
 
 extern const struct feature_findings bandwidth_findings;
@@ -82,6 +61,5 @@ const struct feature bandwidth_feature = {
 	.admit_service = admit_service,
 	.kinds = kinds,
 	.mark = mark,
-	.label_level = level_of,
 	.findings = &bandwidth_findings,
 };

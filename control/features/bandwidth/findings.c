@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What why says about the queues of tasks. */
 #include "control/model/labels/labels.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
@@ -16,19 +15,14 @@ static void assess_limit(struct inquiry *q, const char *label, uint64_t bits_per
 {
 	for (size_t i = 0; bits_per_s && i < q->running.len; i++) {
 		const struct md_task *t = q->running.data[i];
-		const struct md_node *n = store_get(q->s, STORE_NODE, t->node.s);
 		const struct why_queue *queue = queue_of(q, t, out);
-		bool old = n && n->description.level < MD_NETWORKING_LEVEL;
-		if (!old && (!queue || (queue->bits_per_s && queue->bits_per_s <= bits_per_s)))
+		if (!queue || (queue->bits_per_s && queue->bits_per_s <= bits_per_s))
 			continue;
 		struct finding *f =
 			why_add(q, FINDING_WARNING, FOUND_BANDWIDTH, "%s has no queue that holds it to %s=%s",
 		                why_task_name(q, t), label, smap_get(&q->service->spec.labels, label));
-		finding_mend(
-			f, "%s",
-			old ? "upgrade meshd on that node"
-			    : "the log of meshd on that node has the reason; a task with NET_ADMIN can also change "
-			      "its own queues");
+		finding_mend(f, "the log of meshd on that node has the reason; a task with NET_ADMIN can also change "
+		                "its own queues");
 		return;
 	}
 }

@@ -6,13 +6,11 @@
 #include "base/spec/routes/options.h"
 #include "control/features/door/auth.h"
 #include "control/features/door/certs/own.h"
-#include "control/features/door/level.h"
 #include "control/features/door/roots.h"
 #include "control/features/door/routes/clash.h"
 #include "control/manager/admission/rpc_error.h"
 #include "control/model/routes/certificate.h"
 #include "control/model/nodes/replace.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
@@ -137,10 +135,6 @@ static int check_ports_free(const struct store *s, const char *self, struct mesh
 static int check_reachable(const struct store *s, const struct md_service_spec *spec, const char *label,
                            struct mesh_err *err)
 {
-	if (store_level(s) < MD_DOOR_LEVEL)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "label %s: needs a version of meshd that not all managers run yet", label);
-
 	for (size_t i = 0; i < spec->task.networks.n; i++) {
 		const char *target = spec->task.networks.v[i].target;
 		if (streq(target, "host") || streq(target, "none"))
@@ -180,66 +174,14 @@ static int check_rivals(const struct store *s, const struct md_service_spec *spe
 	return 0;
 }
 
-/* Refuses a label while a node is below its level, because that node would stop serving the route. */
-static int check_level(const struct store *s, const char *label, unsigned level, struct mesh_err *err)
-{
-	if (store_level(s) < level)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "label %s: needs a version of meshd that not all managers run yet", label);
-
-	STORE_EACH(s, STORE_NODE, struct md_node, n)
-		if (n->status.state == MD_NODE_READY && n->description.level >= MD_DOOR_LEVEL &&
-		    n->description.level < level)
-			return mesh_fail(err, MESH_E_INVALID,
-			                 "label %s: node %s runs a version that does not know it, and would not %s: "
-			                 "upgrade it first",
-			                 label, md_node_name(n),
-			                 streq(label, MD_LABEL_HTTP_INTERNAL) ? "balance requests" : "serve the name");
-	return 0;
-}
-
-static bool adds_option(const struct str_map *before, const struct str_map *after, const char *key)
-{
-	return md_http_any_has(after, key) && !md_http_any_has(before, key);
-}
-
-static int check_levels(const struct store *s, const struct md_service_spec *spec, const struct md_service *old,
-                        struct mesh_err *err)
-{
-	static const struct str_map none;
-	static const char *const newest[] = { DOOR_AUTH_CLIENT, DOOR_HTTP2, DOOR_TIMEOUT, DOOR_TIMEOUT_WEBSOCKET };
-	const struct str_map *before = old ? &old->spec.labels : &none;
-
-	for (size_t i = 0; i < ARRAY_SIZE(newest); i++)
-		if (adds_option(before, &spec->labels, newest[i])) {
-			CLEAN_FREE char *label = xasprintf(MD_LABEL_HTTP "%s", newest[i]);
-			return check_level(s, label, DOOR_HANDSHAKES_LEVEL, err);
-		}
-
-	if (adds_option(before, &spec->labels, DOOR_BACKEND_TLS))
-		return check_level(s, MD_LABEL_HTTP DOOR_BACKEND_TLS, MD_PROOF_LEVEL, err);
-
-	const char *label = md_http_first_option(&spec->labels);
-	if (label && !md_http_first_option(before))
-		return check_level(s, label, MD_RELEASES_LEVEL, err);
-	return 0;
-}
-
-static int check_internal(const struct store *s, const struct md_service_spec *spec, const struct md_service *old,
-                          struct mesh_err *err)
+static int check_internal(const struct store *s, const struct md_service_spec *spec, struct mesh_err *err)
 {
 	if (spec->endpoint && spec->endpoint->mode == MD_ENDPOINT_DNSRR)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "label " MD_LABEL_HTTP_INTERNAL
 		                 ": with the endpoint mode dnsrr, callers choose a task themselves: use the mode vip");
 
-	int rc = check_reachable(s, spec, MD_LABEL_HTTP_INTERNAL, err);
-	if (rc)
-		return rc;
-
-	if (old && md_has_internal(&old->spec.labels))
-		return 0;
-	return check_level(s, MD_LABEL_HTTP_INTERNAL, DOOR_INTERNAL_LEVEL, err);
+	return check_reachable(s, spec, MD_LABEL_HTTP_INTERNAL, err);
 }
 
 /* Returns a host of a that overlaps with a host of b, literally or by a wildcard, or NULL. */
@@ -307,20 +249,6 @@ static int check_expressions(const struct md_service_spec *spec, const struct md
 	return door_budget_check(&spec->labels, old ? &old->spec.labels : NULL, err);
 }
 
-static void warn_of_old_nodes(const struct admission *a)
-{
-	STORE_EACH(a->store, STORE_NODE, struct md_node, n) {
-		bool too_old = n->description.level && n->description.level < MD_DOOR_LEVEL;
-		if (n->status.state != MD_NODE_READY || !too_old)
-			continue;
-
-		CLEAN_FREE char *text =
-			xasprintf("node %s runs a version without the front door, and answers for no name: upgrade it",
-		                  md_node_name(n));
-		strs_add_once(a->warnings, text);
-	}
-}
-
 static int check_secrets(const struct store *s, const struct md_container_spec *c, struct mesh_err *err)
 {
 	if (!c)
@@ -349,9 +277,6 @@ static int admit_names(const struct admission *a, const struct md_service_spec *
 			return rc;
 	}
 
-	rc = check_levels(a->store, spec, old, err);
-	if (rc)
-		return rc;
 	rc = check_expressions(spec, old, err);
 	if (rc)
 		return rc;
@@ -366,13 +291,7 @@ static int admit_names(const struct admission *a, const struct md_service_spec *
 	rc = check_rivals(a->store, spec, self, err);
 	if (rc)
 		return rc;
-	rc = own_admit(a->store, spec, old, store_tx_now(a->tx), a->warnings, err);
-	if (rc)
-		return rc;
-
-	if (!was_named)
-		warn_of_old_nodes(a);
-	return 0;
+	return own_admit(a->store, spec, old, store_tx_now(a->tx), a->warnings, err);
 }
 
 int door_admit(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
@@ -389,7 +308,7 @@ int door_admit(const struct admission *a, const struct md_service_spec *spec, co
 			return rc;
 	}
 	if (md_has_internal(&spec->labels)) {
-		rc = check_internal(a->store, spec, old, err);
+		rc = check_internal(a->store, spec, err);
 		if (rc)
 			return rc;
 	}

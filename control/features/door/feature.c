@@ -17,7 +17,6 @@
 #include "control/features/door/ways.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/model/labels/labels.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/secret.h"
 #include "control/model/objects/service.h"
@@ -83,7 +82,7 @@ static void new_task(struct feature_ctx *c, const struct md_service *svc, const 
 
 	const struct store *s = c->orch->s;
 	const struct md_task *before = NULL;
-	if (store_level(s) >= MD_RELEASES_LEVEL && md_behind_door(&svc->spec.labels))
+	if (md_behind_door(&svc->spec.labels))
 		before = route_last_reached(s, svc);
 	t->earlier_http_port = before ? route_task_port(s, svc, before) : 0;
 	if (!earlier)

@@ -151,8 +151,7 @@ static void mark_calls(struct disp *d, const struct md_task *t)
 
 static bool same_proxy(const struct md_node *a, const struct md_node *b)
 {
-	return a->description.level == b->description.level && streq(a->proxy_addr, b->proxy_addr) &&
-	       streq(a->description.proxy_problem, b->description.proxy_problem);
+	return streq(a->proxy_addr, b->proxy_addr) && streq(a->description.proxy_problem, b->description.proxy_problem);
 }
 
 /* Whether a node checks its tasks depends on its proxy. */

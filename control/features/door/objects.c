@@ -5,7 +5,6 @@
 #include "control/features/door/auth.h"
 #include "control/features/door/certs/stored.h"
 #include "control/features/door/internal.h"
-#include "control/features/door/level.h"
 #include "control/features/door/roots.h"
 #include "control/features/door/routes/clash.h"
 #include "control/features/door/routes/checks.h"
@@ -235,10 +234,10 @@ static void *append(struct wire_assign *message)
 static const struct world_list door_list = { &door_change_schema, append, CHANGE_WEIGHT };
 
 const struct world_kind door_kinds[] = {
-	{ 'R', MD_DOOR_LEVEL, &door_list, name_route, fill_route },
-	{ 'I', DOOR_INTERNAL_LEVEL, &door_list, name_internal, fill_route },
-	{ 'C', MD_DOOR_LEVEL, &door_list, name_cert, fill_cert },
-	{ 'T', MD_DOOR_LEVEL, &door_list, name_settings, fill_settings },
-	{ 'P', 0, &world_dataplane, world_name_endpoint, fill_proxy },
+	{ .letter = 'R', .list = &door_list, .name = name_route, .fill = fill_route },
+	{ .letter = 'I', .list = &door_list, .name = name_internal, .fill = fill_route },
+	{ .letter = 'C', .list = &door_list, .name = name_cert, .fill = fill_cert },
+	{ .letter = 'T', .list = &door_list, .name = name_settings, .fill = fill_settings },
+	{ .letter = 'P', .list = &world_dataplane, .name = world_name_endpoint, .fill = fill_proxy },
 	{ 0 },
 };

@@ -18,9 +18,10 @@ static bool gets_calls(const struct md_task *t)
 	return t && !md_task_ended(t) && md_has_internal(&t->service_labels);
 }
 
+/* A node that has never described itself gets no address yet. */
 static bool can_run_proxy(const struct md_node *n)
 {
-	return n && n->description.level >= MD_DOOR_LEVEL;
+	return n && n->description.hostname;
 }
 
 static bool is_ingress(const struct md_network *n)
@@ -40,7 +41,7 @@ static bool concerns_proxies(const struct store_event *ev)
 	case STORE_NETWORK:
 		return is_ingress(ev->new ? ev->new : ev->old);
 	default:
-		return ev->object == STORE_CLUSTER;
+		return false;
 	}
 }
 
@@ -59,9 +60,6 @@ void proxies_on_event(struct feature_ctx *c, const struct store_event *ev)
 /* Returns the id of the network on which proxies need addresses, or NULL if they need none. */
 static const char *network_of_proxies(const struct alloc *a, const struct store *s)
 {
-	if (store_level(s) < MD_DOOR_LEVEL)
-		return NULL;
-
 	STORE_EACH(s, STORE_SERVICE, struct md_service, svc)
 		if (needs_proxies(svc))
 			return alloc_ingress(a);

@@ -14,7 +14,6 @@
 #include "control/model/routes/certificate.h"
 #include "control/model/labels/labels.h"
 #include "control/model/nodes/replace.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
 #include "control/manager/store/availability.h"
@@ -325,38 +324,11 @@ static void put_service(const struct store *s, const struct md_service *svc, str
 	md_http_fini(&all);
 }
 
-static bool has_options(const struct store *s, const struct route_list *l)
-{
-	LIST_EACH(&l->routes, const struct route_row, row) {
-		const struct md_service *svc = store_get(s, STORE_SERVICE, row->service.s);
-		if (svc && md_http_first_option(&svc->spec.labels))
-			return true;
-	}
-	return false;
-}
-
-/* Returns why the node does not answer for the routes in l as it should, or NULL. */
-static const char *problem_of(const struct store *s, const struct md_node *n, const struct route_list *l)
-{
-	const struct md_node_description *d = &n->description;
-
-	if (d->level && d->level < MD_DOOR_LEVEL)
-		return "it runs a version without the front door, and answers for no name: upgrade it";
-	if (d->proxy_problem && *d->proxy_problem)
-		return d->proxy_problem;
-	if (d->level && d->level < MD_RELEASES_LEVEL && has_options(s, l))
-		return "it runs a version without options of routes, and answers 404 for services that have any: "
-		       "upgrade it";
-	if (door_setup_of(s) && door_setup_ignored_by(n))
-		return "it runs a version that ignores the settings of meshctl route configure: upgrade it";
-	return NULL;
-}
-
 static void put_problems(const struct store *s, struct route_list *out)
 {
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
-		const char *text = problem_of(s, n, out);
-		if (!text || n->status.state != MD_NODE_READY)
+		const char *text = n->description.proxy_problem;
+		if (streq(text, "") || n->status.state != MD_NODE_READY)
 			continue;
 
 		struct route_problem *p = LIST_ADD(&out->problems);

@@ -3,35 +3,12 @@
 
 #include "base/spec/routes/route.h"
 #include "control/model/objects/cluster.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 
 const struct md_door_setup *door_setup_of(const struct store *s)
 {
 	const struct md_cluster *c = store_cluster(s);
 	return c ? c->door : NULL;
-}
-
-bool door_setup_ignored_by(const struct md_node *n)
-{
-	return n->status.state == MD_NODE_READY && n->description.level >= MD_DOOR_LEVEL &&
-	       n->description.level < MD_RELEASES_LEVEL;
-}
-
-static int check_versions(const struct store *s, struct mesh_err *err)
-{
-	if (store_level(s) < MD_RELEASES_LEVEL)
-		return mesh_fail(
-			err, MESH_E_INVALID,
-			"the settings of the front door need a version of meshd that not all managers run yet");
-
-	STORE_EACH(s, STORE_NODE, struct md_node, n)
-		if (door_setup_ignored_by(n))
-			return mesh_fail(
-				err, MESH_E_INVALID,
-				"node %s runs a version that ignores the settings of the front door: upgrade it",
-				md_node_name(n));
-	return 0;
 }
 
 int door_setup_change(struct store_tx *tx, const struct md_door_setup *given, struct mesh_err *err)
@@ -43,9 +20,6 @@ int door_setup_change(struct store_tx *tx, const struct md_door_setup *given, st
 		return MESH_E_INVALID;
 
 	bool defaults = sch_empty(&md_door_setup_schema, &next);
-	if (!defaults && check_versions(s, err))
-		return MESH_E_INVALID;
-
 	struct md_cluster *c = store_tx_edit(tx, STORE_CLUSTER, store_cluster(s)->meta.id);
 	sch_free(&md_door_setup_schema, c->door);
 	c->door = defaults ? NULL : sch_dup(&md_door_setup_schema, &next);

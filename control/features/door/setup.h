@@ -9,5 +9,3 @@
 const struct md_door_setup *door_setup_of(const struct store *s);
 /* Replaces all settings. Returns MESH_E_INVALID if one is wrong, or if a node's version would ignore them. */
 int door_setup_change(struct store_tx *tx, const struct md_door_setup *given, struct mesh_err *err) MESH_MUST_CHECK;
-/* Does the node run a proxy that knows none of these settings? */
-bool door_setup_ignored_by(const struct md_node *n);

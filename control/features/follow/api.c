@@ -7,7 +7,6 @@
 #include "control/api/common/push.h"
 #include "control/features/follow/requests.h"
 #include "control/model/labels/labels.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 
 /* Returns the URL for pushes at the service's first host name, or NULL if the front door cannot take them there. */
@@ -111,23 +110,11 @@ static void reply_warnings(struct req *r)
 	req_reply_close(r, 200, &w);
 }
 
-static void warn_of_old_nodes(struct req *r, const struct md_repository *given)
-{
-	if (streq(given->webhook_secret, ""))
-		return;
-
-	STORE_EACH(r->store, STORE_NODE, struct md_node, n)
-		if (n->description.level < MD_RELEASES_LEVEL)
-			strs_addf(&r->warnings, "node %s runs a version that takes no webhooks: upgrade it",
-			          md_node_name(n));
-}
-
 static void api_follow_repository(struct req *r)
 {
 	if (!req_decode_data(r, &md_repository_schema))
 		return;
 
-	warn_of_old_nodes(r, r->data);
 	follow_warn_of_losses(r->store, r->arg[0], r->data, &r->warnings);
 	req_change(r, set_repository, reply_warnings);
 }
@@ -162,7 +149,6 @@ static void api_follow_settings(struct req *r)
 	if (req_decode(r, &md_repository_schema, &given))
 		return;
 
-	warn_of_old_nodes(r, &given);
 	req_change(r, change_settings, reply_warnings);
 }
 

@@ -7,7 +7,6 @@
 #include "control/manager/store/secret_text.h"
 #include "control/model/json.h"
 #include "control/model/labels/labels.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/secret.h"
 #include "control/model/objects/task.h"
 
@@ -180,7 +179,7 @@ const struct md_release *follow_newest_release(const struct store *s, const char
 static const struct md_release *release_of_job(const struct store *s, const char *stack,
                                                const struct follow_result *result)
 {
-	if (result->error || store_level(s) < MD_STATES_LEVEL)
+	if (result->error)
 		return NULL;
 	if (!result->commit)
 		return follow_newest_release(s, stack);
@@ -252,7 +251,7 @@ static void end_build(struct store_tx *tx, const struct md_follow *f, const stru
 	st->message = xstrdup(r->error);
 	st->log = xstrdup(log_tail(r->log));
 
-	if (r->error || store_level(store_tx_base(tx)) < MD_FOLDERS_LEVEL)
+	if (r->error)
 		return;
 	strs_clear(&st->bases);
 	for (size_t i = 0; i < r->bases.n && i < BASES_MAX; i++)

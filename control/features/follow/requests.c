@@ -9,7 +9,6 @@
 #include "base/text/url.h"
 #include "control/api/common/notice.h"
 #include "control/manager/store/secret_text.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/secret.h"
 #include "control/model/stacks/release.h"
 
@@ -98,9 +97,6 @@ static bool is_path_in_repository(const char *path)
 static int check_file_secrets(const struct store *s, const struct str_map *files, struct mesh_err *err)
 {
 	const struct md_secret *secret;
-	if (files->n && store_level(s) < SHIPPED_LEVEL)
-		return mesh_fail(err, MESH_E_UNSUPPORTED,
-		                 "a manager runs a version that takes no files from secrets: upgrade all managers");
 
 	LIST_EACH(files, const struct str_pair, file) {
 		if (!is_path_in_repository(file->key))
@@ -137,11 +133,8 @@ static int check_repository(const struct store *s, const struct md_repository *r
 	return check_url(r->url ?: "", err);
 }
 
-static int check_stack(const struct store *s, const char *stack, struct mesh_err *err)
+static int check_stack(const char *stack, struct mesh_err *err)
 {
-	if (store_level(s) < MD_RELEASES_LEVEL)
-		return mesh_fail(err, MESH_E_UNSUPPORTED,
-		                 "a manager runs a version without releases: upgrade all managers");
 	if (!isalnum((unsigned char)*stack) || stack[strspn(stack, NAME_CHARACTERS)] || strlen(stack) > STACK_NAME_MAX)
 		return mesh_fail(err, MESH_E_INVALID, "invalid stack name: \"%.80s\"", stack);
 	return 0;
@@ -215,7 +208,7 @@ static int follows_nothing(const char *stack, struct mesh_err *err)
 int follow_set_repository(struct store_tx *tx, const char *stack, const char *id, const struct md_repository *r,
                           struct mesh_err *err)
 {
-	int rc = check_stack(store_tx_base(tx), stack, err);
+	int rc = check_stack(stack, err);
 	if (rc)
 		return rc;
 	rc = check_repository(store_tx_base(tx), r, err);
@@ -235,7 +228,7 @@ int follow_set_repository(struct store_tx *tx, const char *stack, const char *id
 
 int follow_clear_repository(struct store_tx *tx, const char *stack, struct mesh_err *err)
 {
-	int rc = check_stack(store_tx_base(tx), stack, err);
+	int rc = check_stack(stack, err);
 	if (rc)
 		return rc;
 
@@ -326,7 +319,7 @@ int follow_set_notify(struct store_tx *tx, const char *stack, const char *id, co
                       struct mesh_err *err)
 {
 	const struct store *s = store_tx_base(tx);
-	int rc = check_stack(s, stack, err);
+	int rc = check_stack(stack, err);
 	if (rc)
 		return rc;
 	rc = notice_check(s, n, err);
@@ -352,7 +345,7 @@ int follow_set_notify(struct store_tx *tx, const char *stack, const char *id, co
 
 int follow_clear_notify(struct store_tx *tx, const char *stack, struct mesh_err *err)
 {
-	int rc = check_stack(store_tx_base(tx), stack, err);
+	int rc = check_stack(stack, err);
 	if (rc)
 		return rc;
 

@@ -5,7 +5,6 @@
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/labels.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 
@@ -27,18 +26,13 @@ static bool has_virtual_ip(const struct store *s, const struct md_service_spec *
 static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
                          struct mesh_err *err)
 {
-	const char *near = smap_get(&spec->labels, MD_LABEL_NEAR);
-	if (!near)
+	(void)old;
+	if (!smap_get(&spec->labels, MD_LABEL_NEAR))
 		return 0;
-	if (store_level(a->store) < MD_NETWORKING_LEVEL)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "label " MD_LABEL_NEAR ": needs a version of meshd that not all managers run yet");
 	if (!has_virtual_ip(a->store, spec))
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "label " MD_LABEL_NEAR ": needs a virtual IP, so an overlay network and the endpoint "
 		                 "mode vip; published ports go by mesh.publish.local");
-	if (!streq(near, near_of(old)))
-		admission_warn_of_nodes(a, MD_NETWORKING_LEVEL, MD_LABEL_NEAR ", and its callers use all tasks");
 	return 0;
 }
 

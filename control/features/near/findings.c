@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What why says about nodes for which mesh.near cannot hold. */
 #include "control/model/labels/labels.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
@@ -27,15 +26,6 @@ static void assess_near(struct inquiry *q, const struct str_list *near)
 	for (size_t i = 0; i < near->n; i++)
 		if (starts_with(near->v[i], MD_NEAR_LABEL))
 			assess_node_label(q, near->v[i] + strlen(MD_NEAR_LABEL));
-	STORE_EACH(q->s, STORE_NODE, struct md_node, n) {
-		if (n->status.state != MD_NODE_READY || n->description.level >= MD_NETWORKING_LEVEL)
-			continue;
-		finding_mend(why_add(q, FINDING_WARNING, FOUND_NEAR,
-		                     "%s runs a version without " MD_LABEL_NEAR ", and its callers use all tasks",
-		                     md_node_name(n)),
-		             "upgrade meshd on that node");
-		return;
-	}
 }
 
 static void of_service(struct inquiry *q)

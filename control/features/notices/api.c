@@ -4,7 +4,6 @@
 #include "control/api/common/notice.h"
 #include "control/manager/store/notices.h"
 #include "control/manager/store/restoring.h"
-#include "control/model/objects/levels.h"
 
 #define OFF "off"
 
@@ -47,9 +46,6 @@ static int set_url(const struct store *s, char **url, char *given, struct mesh_e
 static int configure(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
 	const struct notify_request *q = r->data;
-	if (store_level(r->store) < MD_NOTICES_LEVEL)
-		return mesh_fail(err, MESH_E_VERSION,
-		                 "not all managers run a version that posts notices; upgrade them first");
 
 	struct md_notices *n = store_tx_edit(tx, STORE_NOTICES, MD_NOTICES_ID);
 	if (!n)

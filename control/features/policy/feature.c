@@ -13,7 +13,6 @@
 #include "control/model/labels/hosts.h"
 #include "control/model/labels/pod.h"
 #include "control/model/objects/bans.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 
@@ -46,13 +45,11 @@ static const char *why_no_rules(const struct md_node *n)
 		return "no data plane";
 	if (starts_with(driver, "nft"))
 		return "it has the nft driver, and rules need eBPF";
-	if (starts_with(driver, "ebpf"))
-		return "its meshd is too old";
 	return "its data plane does not run";
 }
 
 /* Tasks that run stay where they are when a label changes. */
-static int check_holders(const struct store *s, const char *self, bool has_hosts, struct mesh_err *err)
+static int check_holders(const struct store *s, const char *self, struct mesh_err *err)
 {
 	STORE_EACH(s, STORE_TASK, struct md_task, t) {
 		const struct md_node *n =
@@ -65,21 +62,8 @@ static int check_holders(const struct store *s, const char *self, bool has_hosts
 				"mesh.allow.*: a task runs on node '%s', which does not enforce rules (%s): move "
 				"it first with a constraint",
 				n->description.hostname, why_no_rules(n));
-		if (has_hosts && n->description.level < MD_NAMES_LEVEL)
-			return mesh_fail(err, MESH_E_CONFLICT,
-			                 MD_LABEL_ALLOW_TO
-			                 ": a task runs on node '%s', whose meshd is too old for host "
-			                 "names: upgrade it, or move the task first with a constraint",
-			                 n->description.hostname);
 	}
 	return 0;
-}
-
-static int check_policy_level(const struct store *s, const char *what, struct mesh_err *err)
-{
-	return store_level(s) < 3 ? mesh_fail(err, MESH_E_INVALID,
-	                                      "%s: needs a version of meshd that not all managers run yet", what)
-	                          : 0;
 }
 
 static int check_policy(const struct store *s, const struct md_service_spec *spec, const char *self,
@@ -99,17 +83,12 @@ static int check_policy(const struct store *s, const struct md_service_spec *spe
 		                 "label %s: not for the tasks of a pod (" MD_LABEL_POD
 		                 "): they use each other's addresses",
 		                 label);
-	bool has_hosts = md_has_host_rules(&spec->labels);
-	if (has_hosts && store_level(s) < MD_NAMES_LEVEL)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "label " MD_LABEL_ALLOW_TO
-		                 ": host names need a version of meshd that not all managers run yet");
-	int rc = check_policy_level(s, label, err);
+	int rc = 0;
 	for (size_t i = 0; i < t->from.part.n && !rc; i++)
 		rc = check_range(s, MD_LABEL_ALLOW_FROM, &t->from.part.v[i], err);
 	for (size_t i = 0; i < t->to.part.n && !rc; i++)
 		rc = check_range(s, MD_LABEL_ALLOW_TO, &t->to.part.v[i], err);
-	return rc ? rc : check_holders(s, self, has_hosts, err);
+	return rc ? rc : check_holders(s, self, err);
 }
 
 static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
@@ -127,12 +106,13 @@ static int admit_service(const struct admission *a, const struct md_service_spec
 
 static int admit_network(const struct store *s, const struct md_network_spec *spec, struct mesh_err *err)
 {
+	(void)s;
 	const char *by_default = smap_get(&spec->driver.options, MD_NETWORK_DEFAULT);
 	if (by_default && !streq(by_default, "deny") && !streq(by_default, "allow"))
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "network '%s': option " MD_NETWORK_DEFAULT ": '%s' is none of allow, deny", spec->name,
 		                 by_default);
-	return md_network_closed(spec) ? check_policy_level(s, "option " MD_NETWORK_DEFAULT, err) : 0;
+	return 0;
 }
 
 static void extend_service(const struct store *s, const struct md_service *svc, const struct md_network *net,
@@ -182,7 +162,10 @@ static bool fill_bans(const struct store *s, const struct world_ref *ref, void *
 	return o->addresses.n;
 }
 
-static const struct world_kind kinds[] = { { 'b', MD_BANS_LEVEL, &world_dataplane, name_bans, fill_bans }, { 0 } };
+static const struct world_kind kinds[] = {
+	{ .letter = 'b', .list = &world_dataplane, .name = name_bans, .fill = fill_bans },
+	{ 0 },
+};
 
 static void mark(struct disp *d, const struct store_event *ev)
 {

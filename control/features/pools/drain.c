@@ -76,16 +76,15 @@ static void stop_moves(struct orch *orch, const char *node)
 	struct store_list tasks = store_tasks_of_node(orch->s, node);
 	CLEAN_STRS struct str_list staying = { 0 };
 	for (size_t i = 0; i < tasks.n; i++) {
-		const struct md_task *t = tasks.v[i], *next = md_task_replacement(t) ? successor_of(orch->s, t) : NULL;
+		const struct md_task *t = tasks.v[i], *next = t->replacement ? successor_of(orch->s, t) : NULL;
 		bool goes_on =
 			md_pod_name(&t->service_labels) && ((next && !ID_EMPTY(next->node)) || pod_has_node(orch, t));
-		if (md_task_replacement(t) == MD_REPLACEMENT_MOVE && md_task_wanted(t) && !goes_on)
+		if (t->replacement == MD_REPLACEMENT_MOVE && md_task_wanted(t) && !goes_on)
 			strs_add(&staying, t->meta.id);
 	}
 	for (size_t i = 0; i < staying.n; i++)
 		if (store_tx_get(orch->tx, STORE_TASK, staying.v[i]))
-			md_task_set_replacement(orch_edit_task(orch, staying.v[i]), MD_REPLACEMENT_NONE,
-			                        store_level(orch->s));
+			orch_edit_task(orch, staying.v[i])->replacement = MD_REPLACEMENT_NONE;
 }
 
 static int availability_of(const struct md_machine *m)
@@ -120,14 +119,13 @@ static char *move_tasks(struct orch *orch, const char *node, bool *stuck)
 	const char *service = NULL;
 	const struct md_task *waiting = NULL;
 	for (size_t i = 0; i < tasks.n; i++) {
-		const struct md_task *t = tasks.v[i], *next = md_task_replacement(t) ? successor_of(orch->s, t) : NULL;
+		const struct md_task *t = tasks.v[i], *next = t->replacement ? successor_of(orch->s, t) : NULL;
 		const struct md_service *svc = drain_tenant(orch->s, t);
 		if (!svc || runs_once(t) || service_is(svc, SERVICE_BOUND) || task_is(orch, svc, t, TASK_BOUND) ||
 		    !store_tx_get(orch->tx, STORE_TASK, t->meta.id))
 			continue;
-		if (!md_task_replacement(t) && md_task_wanted(t))
-			md_task_set_replacement(orch_edit_task(orch, t->meta.id), MD_REPLACEMENT_MOVE,
-			                        store_level(orch->s));
+		if (!t->replacement && md_task_wanted(t))
+			orch_edit_task(orch, t->meta.id)->replacement = MD_REPLACEMENT_MOVE;
 		if (t->stop_wait)
 			waiting = t;
 		if (!*stuck)

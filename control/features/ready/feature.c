@@ -9,31 +9,12 @@
 #include "control/manager/orchestrator/step/serving.h"
 #include "control/model/labels/ready.h"
 #include "control/model/nodes/replace.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
-
-static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
-                         struct mesh_err *err)
-{
-	(void)old;
-	if (!smap_get(&spec->labels, MD_LABEL_READY))
-		return 0;
-
-	if (store_level(a->store) < MD_MEMBERS_LEVEL)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "label " MD_LABEL_READY ": needs a version of meshd that not all managers run yet");
-	return 0;
-}
 
 static bool outdates(const struct str_map *new, const struct str_map *labels)
 {
 	return !md_ready_same(new, labels);
-}
-
-static unsigned level_of(const char *key)
-{
-	return streq(key, MD_LABEL_READY) ? MD_MEMBERS_LEVEL : 0;
 }
 
 static void prom_task(const struct store *s, const struct md_task *t, struct buf *out)
@@ -62,7 +43,5 @@ static void prom(const struct store *s, int64_t now, struct buf *out)
 
 const struct feature ready_feature = {
 	.prom = prom,
-	.admit_service = admit_service,
 	.outdates = outdates,
-	.label_level = level_of,
 };

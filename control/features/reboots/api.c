@@ -3,7 +3,6 @@
 #include "control/api/common/handler.h"
 #include "control/features/reboots/findings.h"
 #include "control/features/reboots/steps.h"
-#include "control/model/objects/levels.h"
 
 struct reboot_request {
 	struct str_list nodes;
@@ -44,8 +43,6 @@ static int find_nodes(const struct store *s, struct reboot_request *q, struct me
 static int request(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
 	struct reboot_request *q = r->data;
-	if (store_level(r->store) < MD_REBOOT_LEVEL)
-		return mesh_fail(err, MESH_E_VERSION, REBOOT_TOO_OLD);
 
 	int rc = find_nodes(r->store, q, err);
 	if (rc)

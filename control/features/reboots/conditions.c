@@ -9,7 +9,6 @@
 #include "control/model/labels/ready.h"
 #include "control/model/labels/stateful.h"
 #include "control/model/objects/cluster.h"
-#include "control/model/objects/levels.h"
 #include "control/model/stacks/release.h"
 #include "control/model/volumes/move.h"
 #include "control/model/volumes/volumes.h"
@@ -27,8 +26,6 @@ static size_t count_managers(const struct store *s)
 
 char *reboot_refusal(const struct store *s, const struct md_node *n)
 {
-	if (n->description.level < MD_REBOOT_LEVEL)
-		return xstrdup("its meshd is too old to reboot on order; upgrade it");
 	if (n->spec.role != MD_ROLE_MANAGER)
 		return NULL;
 
@@ -139,7 +136,7 @@ static uint64_t count_tasks(const struct store *s, const char *service, bool (*i
 	uint64_t up = 0;
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i];
-		if (is(t) && !md_task_replacement(t))
+		if (is(t) && !t->replacement)
 			up++;
 	}
 	return up;
@@ -178,7 +175,7 @@ void reboot_note_serving(const struct store *s, const struct md_node *n, struct 
 	struct store_list tasks = store_tasks_of_node(s, n->meta.id);
 	CLEAN_MAP struct map seen = { 0 };
 
-	md_reboot_clear_counts(r);
+	sch_list_clear(&md_reboot_count_schema, &r->counts);
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i];
 		bool serves = !ID_EMPTY(t->service) && !t->job_iteration && task_up(t);
@@ -188,7 +185,7 @@ void reboot_note_serving(const struct store *s, const struct md_node *n, struct 
 		struct md_reboot_count count = { t->service, count_tasks(s, t->service.s, task_up) };
 		if (md_ready_command(&t->service_labels))
 			count.ready = count_tasks(s, t->service.s, task_ready);
-		md_reboot_add_count(r, &count, store_level(s));
+		*LIST_ADD(&r->counts) = count;
 		map_put(&seen, t->service.s, NULL);
 	}
 }
@@ -211,7 +208,7 @@ static bool has_returning_task(struct orch *orch, const struct md_service *v)
 	struct store_list tasks = store_tasks_of_service(orch->s, v->meta.id);
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i];
-		if ((md_task_replacement(t) && !md_task_ended(t)) || home_calls(orch, v, t))
+		if ((t->replacement && !md_task_ended(t)) || home_calls(orch, v, t))
 			return true;
 	}
 	return false;
@@ -261,13 +258,12 @@ char *reboot_unrecovered(struct orch *orch, const struct md_node *n, int64_t now
 	if (why)
 		return why;
 
-	struct md_reboot_count before;
-	for (size_t i = 0; md_reboot_count(n->reboot, i, &before); i++) {
-		const struct md_service *v = store_get(orch->s, STORE_SERVICE, before.service.s);
+	LIST_EACH(&n->reboot->counts, const struct md_reboot_count, before) {
+		const struct md_service *v = store_get(orch->s, STORE_SERVICE, before->service.s);
 		if (!v)
 			continue;
 
-		why = unrecovered_service(orch, v, &before);
+		why = unrecovered_service(orch, v, before);
 		if (why)
 			return why;
 	}

@@ -8,7 +8,6 @@
 #include "control/model/calendar/zone.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/objects/cluster.h"
-#include "control/model/objects/levels.h"
 
 static int check_window(const char *text, struct mesh_err *err)
 {
@@ -33,8 +32,6 @@ static int admit_cluster(const struct md_cluster_spec *spec, const struct md_clu
 	if (old && streq(text, smap_get(&old->spec.labels, MD_LABEL_REBOOT_WINDOW)))
 		return 0;
 
-	if (old && old->level < MD_REBOOT_LEVEL)
-		return mesh_fail(err, MESH_E_VERSION, REBOOT_TOO_OLD);
 	return check_window(text, err);
 }
 

@@ -51,8 +51,7 @@ void reboots_assess_window(const struct store *s, struct findings *out)
 
 	struct str_map nodes_by_reason = { 0 };
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
-		/* A node that has never described itself has no level yet. */
-		CLEAN_FREE char *why = n->description.hostname ? lasting_refusal(s, n) : NULL;
+		CLEAN_FREE char *why = lasting_refusal(s, n);
 		if (!why)
 			continue;
 

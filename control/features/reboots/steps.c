@@ -2,7 +2,6 @@
 #include "control/features/reboots/steps.h"
 
 #include "control/manager/orchestrator/step/state.h"
-#include "control/model/objects/levels.h"
 
 static bool has_state(const struct md_node *n, int state)
 {
@@ -29,7 +28,7 @@ static void set_state(struct store_tx *tx, const struct md_node *n, int state, c
 	r->state = state;
 	str_set(&r->message, message);
 	if (md_reboot_ended(r))
-		md_reboot_clear_counts(r);
+		sch_list_clear(&md_reboot_count_schema, &r->counts);
 	if (state == MD_REBOOT_WAITING)
 		free(TAKE(r->boot));
 	if (state == MD_REBOOT_RECOVERING)
@@ -38,7 +37,7 @@ static void set_state(struct store_tx *tx, const struct md_node *n, int state, c
 
 static void note_missed(struct store_tx *tx, const struct md_node *n, const char *why)
 {
-	if (store_level(store_tx_base(tx)) >= MD_NOTICES_LEVEL && store_tx_get(tx, STORE_NODE, n->meta.id))
+	if (store_tx_get(tx, STORE_NODE, n->meta.id))
 		str_set(&edit_reboot(tx, n)->missed, why);
 }
 
@@ -64,8 +63,7 @@ static void enqueue(struct store_tx *tx, const struct md_node *n, struct md_rebo
 
 int reboot_request(struct store_tx *tx, const struct md_node *n, bool if_required, struct mesh_err *err)
 {
-	/* An older node does not say whether it needs a reboot. */
-	bool needed = !if_required || md_node_needs_reboot(n) || n->description.level < MD_REBOOT_LEVEL;
+	bool needed = !if_required || md_node_needs_reboot(n);
 	CLEAN_FREE char *why = needed ? reboot_refusal(store_tx_base(tx), n) : NULL;
 	if (why)
 		return mesh_fail(err, MESH_E_CONFLICT, "node %s cannot be rebooted: %s", md_node_name(n), why);

@@ -5,7 +5,6 @@
 #include "control/features/reboots/conditions.h"
 #include "control/model/wire/reboot.h"
 
-#define REBOOT_TOO_OLD "not all managers run a version that reboots machines; upgrade them first"
 #define REBOOT_LIMIT_NS (900 * NS_PER_SEC) /* A machine has this long to come back, and then again for its services. */
 #define REBOOT_GRACE_NS (60 * NS_PER_SEC)  /* A new leader waits this long for a node before it gives up. */
 

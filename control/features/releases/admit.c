@@ -172,7 +172,7 @@ static bool keeps_all(const struct md_release *r)
 
 static bool is_unchanged(const struct stage *st, const struct release_draft *d)
 {
-	if (store_level(st->draft) < MD_STATES_LEVEL || d->release.rollback_of || !keeps_all(&d->release))
+	if (d->release.rollback_of || !keeps_all(&d->release))
 		return false;
 
 	const struct md_release_plan *came_up = stack_last_up(st->draft, st->stack);

@@ -7,10 +7,7 @@
 #include "control/model/labels/labels.h"
 #include "control/model/stacks/history.h"
 
-/*
- * The field `clock` says how a job's run is timed, and a job that runs once has no other use for it. Earlier versions
- * take MD_JOB_CANCELLED there for MD_JOB_UNTIMED, so they can still read the job.
- */
+/* The field `clock` says how a job's run is timed, and a job that runs once has no other use for it. */
 static void cancel_job(const struct store *s, struct store_tx *tx, const struct md_service *svc)
 {
 	if (!svc || !svc->job_status || !spec_runs_once(&svc->spec) || job_is_cancelled(svc))

@@ -228,21 +228,6 @@ static bool deploys_change(const struct store *s, const struct md_release *r, co
 	return false;
 }
 
-/*
- * Returns true if r records a stack as found, but has no new version. Earlier daemons stored such a release when services
- * were only scaled or removed by hand.
- */
-static bool records_same_version(const struct store *s, const struct releases *all, const struct md_release *r)
-{
-	if (r->steps.n)
-		return false;
-
-	for (size_t i = all->len; i--;)
-		if (all->data[i]->number < r->number && all->data[i]->state == MD_RELEASE_COMPLETED)
-			return has_versions(release_plan(s, all->data[i]), release_plan(s, r));
-	return false;
-}
-
 static bool scales_forgotten_release(const struct store *s, const struct md_release *r)
 {
 	return r->only_scales && !r->rollback_of && !release_find(s, r->stack, r->number - 1);
@@ -268,8 +253,6 @@ uint64_t stack_way_back(const struct store *s, const char *stack)
 			continue;
 		if (newest->state != MD_RELEASE_COMPLETED && r->number == newest->rollback_of)
 			return r->number;
-		if (records_same_version(s, &all, r))
-			continue;
 
 		if (changes_version(&all, &to_undo, plan))
 			return r->number;

@@ -83,9 +83,6 @@ static int check_rule(const struct store *s, const struct md_service_spec *spec,
 {
 	const char *label = md_split_label((enum door_match)r->match);
 	bool range = r->match == DOOR_MATCH_RANGE;
-	if (store_level(s) < MD_SPLIT_RULES_LEVEL)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "label %s: needs a version of meshd that not all managers run yet", label);
 	if (range && !t->http.hosts.n && !md_endpoint_has_ingress(spec->endpoint))
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "label %s: is for the clients of a name (" MD_LABEL_HTTP_HOST
@@ -106,23 +103,10 @@ static int check_rule(const struct store *s, const struct md_service_spec *spec,
 	return other ? check_reached(spec, other, label, range, err) : 0;
 }
 
-static void warn_of_nodes(const struct admission *a)
-{
-	STORE_EACH(a->store, STORE_NODE, struct md_node, n) {
-		unsigned level = n->description.level;
-		if (n->status.state != MD_NODE_READY || !level || level >= MD_SPLIT_RULES_LEVEL)
-			continue;
-		CLEAN_FREE char *text = xasprintf("node %s runs a version without " MD_LABEL_SPLIT_FROM
-		                                  ", and sends all its clients by the weights: upgrade it",
-		                                  md_node_name(n));
-		strs_add_once(a->warnings, text);
-	}
-}
-
 int splits_admit(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
                  struct mesh_err *err)
 {
-	const char *ranges = smap_get(&spec->labels, MD_LABEL_SPLIT_FROM);
+	(void)old;
 	struct md_labels t;
 	int rc = md_labels_parse(&spec->labels, &t, err);
 	if (!rc)
@@ -130,8 +114,5 @@ int splits_admit(const struct admission *a, const struct md_service_spec *spec, 
 	for (size_t i = 0; i < t.split_rules.part.n && !rc; i++)
 		rc = check_rule(a->store, spec, &t, &t.split_rules.part.v[i], err);
 	md_labels_fini(&t);
-	bool changed = ranges && !(old && streq(ranges, smap_get(&old->spec.labels, MD_LABEL_SPLIT_FROM)));
-	if (!rc && changed && md_endpoint_has_ingress(spec->endpoint))
-		warn_of_nodes(a);
 	return rc;
 }

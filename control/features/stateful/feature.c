@@ -6,7 +6,6 @@
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/stateful.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 #include "control/features/stateful/scaling.h"
 #include "control/model/labels/slots.h"
@@ -27,15 +26,6 @@ static int check_lasting_slots(const struct md_service_spec *spec, struct mesh_e
 	return 0;
 }
 
-static int check_level(const struct admission *a, const struct md_service_spec *spec, const char *label, unsigned level,
-                       struct mesh_err *err)
-{
-	if (!smap_get(&spec->labels, label) || store_level(a->store) >= level)
-		return 0;
-	return mesh_fail(err, MESH_E_INVALID, "label %s: needs a version of meshd that not all managers run yet",
-	                 label);
-}
-
 static int check_companions(const struct md_service_spec *spec, struct mesh_err *err)
 {
 	bool stateful = md_is_stateful(&spec->labels);
@@ -54,16 +44,14 @@ static int check_companions(const struct md_service_spec *spec, struct mesh_err 
 static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
                          struct mesh_err *err)
 {
-	if (check_level(a, spec, MD_LABEL_STATEFUL, MD_MEMBERS_LEVEL, err) ||
-	    check_level(a, spec, MD_LABEL_GROUP, MD_GATE_LEVEL, err) ||
-	    check_level(a, spec, MD_LABEL_SKIP, MD_GATE_LEVEL, err) || check_companions(spec, err))
+	if (check_companions(spec, err))
 		return MESH_E_INVALID;
 	if (!md_is_stateful(&spec->labels))
 		return 0;
 
 	if (check_lasting_slots(spec, err))
 		return MESH_E_INVALID;
-	if (old && a->warnings && store_level(a->store) >= MD_GATE_LEVEL)
+	if (old && a->warnings)
 		scaling_warn(a->tx, old, spec, a->warnings);
 	return member_names_admit(spec, err);
 }
@@ -71,11 +59,6 @@ static int admit_service(const struct admission *a, const struct md_service_spec
 static bool outdates(const struct str_map *new, const struct str_map *labels)
 {
 	return md_is_stateful(new) != md_is_stateful(labels);
-}
-
-static unsigned level_of(const char *key)
-{
-	return streq(key, MD_LABEL_STATEFUL) ? MD_MEMBERS_LEVEL : 0;
 }
 
 static bool has_trait(const struct md_service *svc, enum service_trait trait)
@@ -94,6 +77,5 @@ const struct feature stateful_feature = {
 	.mark = member_names_mark,
 	.extend_service = member_names_extend_service,
 	.outdates = outdates,
-	.label_level = level_of,
 	.service_is = has_trait,
 };

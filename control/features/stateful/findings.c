@@ -5,7 +5,6 @@
 #include "control/model/container/tmpl.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/stateful.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/member.h"
 #include "control/model/objects/node.h"
 #include "control/why/inquiry.h"
@@ -194,7 +193,7 @@ static bool may_have_members(const struct inquiry *q)
 {
 	const struct md_service_spec *spec = &q->service->spec;
 
-	if (store_level(q->s) < MD_MEMBERS_LEVEL || smap_get(&spec->labels, MD_LABEL_AUTOSCALE))
+	if (smap_get(&spec->labels, MD_LABEL_AUTOSCALE))
 		return false;
 	if (md_service_mode_of(spec) != MD_MODE_REPLICATED)
 		return false;

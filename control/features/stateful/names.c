@@ -12,7 +12,6 @@
 #include "control/model/labels/ready.h"
 #include "control/model/labels/stateful.h"
 #include "control/model/network/lan.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/member.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
@@ -165,7 +164,7 @@ static bool fill_member(const struct store *s, const struct world_ref *ref, void
 }
 
 const struct world_kind member_names_kinds[] = {
-	{ KIND, MD_MEMBERS_LEVEL, &world_dataplane, name_member, fill_member },
+	{ .letter = KIND, .list = &world_dataplane, .name = name_member, .fill = fill_member },
 	{ 0 },
 };
 

@@ -3,12 +3,12 @@
 #include "control/manager/admission/admission.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/timeout.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 
 static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
                          struct mesh_err *err)
 {
+	(void)a;
 	(void)old;
 	if (!smap_get(&spec->labels, MD_LABEL_TIMEOUT))
 		return 0;
@@ -17,18 +17,9 @@ static int admit_service(const struct admission *a, const struct md_service_spec
 	if (mode != MD_MODE_REPLICATED_JOB && mode != MD_MODE_GLOBAL_JOB)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "label " MD_LABEL_TIMEOUT ": needs a job: the mode replicated-job or global-job");
-	if (store_level(a->store) < MD_NOTICES_LEVEL)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "label " MD_LABEL_TIMEOUT ": needs a version of meshd that not all managers run yet");
 	return 0;
-}
-
-static unsigned level_of(const char *key)
-{
-	return streq(key, MD_LABEL_TIMEOUT) ? MD_NOTICES_LEVEL : 0;
 }
 
 const struct feature timeout_feature = {
 	.admit_service = admit_service,
-	.label_level = level_of,
 };

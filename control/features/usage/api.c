@@ -57,9 +57,7 @@ static void write_node(struct jw *w, const struct md_node *stored, const struct 
 		jw_kint(w, "DiskTotal", (int64_t)n->counted.disk_total);
 	} else {
 		jw_kstr(w, "Error",
-		        n || md_node_absent(stored)                    ? "it does not answer"
-		        : stored->description.level < WIRE_USAGE_LEVEL ? "its meshd does not measure this: upgrade it"
-		                                                       : "it has not been measured yet");
+		        n || md_node_absent(stored) ? "it does not answer" : "it has not been measured yet");
 	}
 	jw_close(w, '}');
 }

@@ -47,7 +47,7 @@ static void ask(struct sampler *s, const struct md_node *n)
 	const struct rpc_question q = { WIRE_USAGE, .timeout_ms = ANSWER_MS, .node = n->meta.id };
 	struct mux *mux = NULL;
 	const struct store *store = s->env->manager(s->env->arg, &mux);
-	if (n->description.level >= WIRE_USAGE_LEVEL && !md_node_absent(n) && !map_has(&s->open, q.node))
+	if (!md_node_absent(n) && !map_has(&s->open, q.node))
 		map_put(&s->open, q.node, rpc_ask(s->timer.loop, mux, store, &q, &ops, s));
 }
 

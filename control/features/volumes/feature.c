@@ -410,7 +410,7 @@ static void wait_for_data(struct orch *orch, const struct md_task *t, enum cause
 		if (!why.parts.advice_at)
 			why.parts.fact_len = (uint32_t)why.text.len;
 		place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling", cause, buf_str(&why.text));
-		place_note_parts(orch, orch_edit_task(orch, t->meta.id), why.parts);
+		place_note_parts(orch_edit_task(orch, t->meta.id), why.parts);
 	}
 	buf_fini(&why.text);
 }

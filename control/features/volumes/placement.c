@@ -153,7 +153,7 @@ static bool collides(struct orch *orch, const struct md_task *t, const struct md
 
 	/* A task that is moving stays until its successor, which avoids its node, is up. */
 	if (ID_EMPTY(t->node))
-		return !(md_task_replacement(o) && md_task_wanted(o));
+		return !(o->replacement && md_task_wanted(o));
 	return is_everywhere(orch, use, o);
 }
 
@@ -315,7 +315,7 @@ static const struct md_task *moving_task(struct placement *pl, const struct md_s
 	struct store_list l = earlier_tasks(pl, svc, t->slot);
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *o = store_tx_get(orch->tx, STORE_TASK, ((const struct md_meta *)l.v[i])->id);
-		if (o && o->slot == t->slot && md_task_replacement(o) && !md_task_ended(o))
+		if (o && o->slot == t->slot && o->replacement && !md_task_ended(o))
 			return o;
 	}
 	return NULL;

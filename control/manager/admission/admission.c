@@ -200,7 +200,7 @@ static void write_spec(const struct store *s, struct md_service *sv, const struc
 {
 	bool changed = !md_template_equal(&sv->spec, spec);
 	if (!sch_equal(&md_service_spec_schema, &sv->spec, spec)) {
-		md_history_keep(sv, spec, store_level(s), now);
+		md_history_keep(sv, spec, now);
 		keep_previous(sv);
 		sch_copy(&md_service_spec_schema, &sv->spec, spec);
 		/* A task joins a pod, or leaves it, only as a new one. */
@@ -323,7 +323,7 @@ int admission_rollback_service(const struct admission *a, const struct md_servic
 		return api_rpc_fail(err, MESH_E_IN_USE, "FailedPrecondition",
 		                    "service %s does not have a previous spec", old->meta.id);
 	struct md_service *sv = store_tx_edit(a->tx, STORE_SERVICE, old->meta.id);
-	md_history_keep(sv, old->previous_spec, store_level(a->store), store_tx_now(a->tx));
+	md_history_keep(sv, old->previous_spec, store_tx_now(a->tx));
 	return go_back(a, sv, old, err);
 }
 
@@ -336,7 +336,7 @@ static int return_to(const struct admission *a, const struct md_service *old, st
 	if (sch_equal(&md_service_spec_schema, spec, &old->spec))
 		return 0;
 	struct md_service *sv = store_tx_edit(a->tx, STORE_SERVICE, old->meta.id);
-	md_history_keep(sv, spec, store_level(a->store), store_tx_now(a->tx));
+	md_history_keep(sv, spec, store_tx_now(a->tx));
 	sch_free(&md_service_spec_schema, sv->previous_spec);
 	sv->previous_spec = sch_dup(&md_service_spec_schema, spec);
 	if (!sv->previous_spec_version)
@@ -362,15 +362,4 @@ int admission_rollback_service_to(const struct admission *a, const struct md_ser
 	                              (unsigned long long)h.v[h.n - 1].number, old->spec.name);
 	md_history_fini(&h);
 	return rc;
-}
-
-void admission_warn_of_nodes(const struct admission *a, unsigned level, const char *what)
-{
-	STORE_EACH(a->store, STORE_NODE, struct md_node, n) {
-		if (n->status.state != MD_NODE_READY || !n->description.level || n->description.level >= level)
-			continue;
-		CLEAN_FREE char *text =
-			xasprintf("node %s runs a version without %s: upgrade it", md_node_name(n), what);
-		strs_add_once(a->warnings, text);
-	}
 }

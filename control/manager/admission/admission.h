@@ -42,6 +42,3 @@ int admission_check_features(const struct admission *a, const struct md_service_
                              const struct md_service *old, struct mesh_err *err) MESH_MUST_CHECK;
 /* The part of a rollback that checks nothing: exchanges spec and previous_spec, which must exist. */
 void admission_swap_specs(struct md_service *s);
-
-/* Warns of each ready node below the level: "node NAME runs a version without WHAT: upgrade it". */
-void admission_warn_of_nodes(const struct admission *a, unsigned level, const char *what);

@@ -3,7 +3,6 @@
 
 #include "base/core/map.h"
 #include "control/model/labels/labels.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 
 #define WARNINGS_MAX 3 /* for one service */
@@ -48,9 +47,8 @@ static void add_name(struct map *names, const struct md_service_spec *spec)
 		vec_push(all, ((struct owner){ spec, spec->task.networks.v[i].target }));
 }
 
-/* The warning for this caller, or NULL. Below MD_RELEASES_LEVEL, some nodes do not prefer the caller's stack. */
-static char *ambiguity(const struct store *s, const struct md_service_spec *caller, const char *name,
-                       const struct owners *all)
+/* The warning for this caller, or NULL. */
+static char *ambiguity(const struct md_service_spec *caller, const char *name, const struct owners *all)
 {
 	const struct md_service_spec *first = NULL, *second = NULL, *apart = NULL;
 	const char *stack = stack_of(caller);
@@ -59,7 +57,7 @@ static char *ambiguity(const struct store *s, const struct md_service_spec *call
 		bool own = *stack && streq(stack, stack_of(o));
 		if (!is_on(caller, all->data[i].network))
 			apart = own ? o : apart;
-		else if (own && store_level(s) >= MD_RELEASES_LEVEL)
+		else if (own)
 			return NULL;
 		else if (!first)
 			first = o;
@@ -80,13 +78,13 @@ static char *ambiguity(const struct store *s, const struct md_service_spec *call
 static char *first_ambiguity(const struct store *s, const struct md_service_spec *spec, const char *name,
                              const struct owners *all)
 {
-	char *text = ambiguity(s, spec, name, all);
+	char *text = ambiguity(spec, name, all);
 	struct store_list services = store_all(s, STORE_SERVICE);
 	for (size_t k = 0; k < all->len; k++)
 		for (size_t i = 0; !text && all->data[k].spec == spec && i < services.n; i++) {
 			const struct md_service *v = services.v[i];
 			if (is_on(&v->spec, all->data[k].network) && !streq(v->spec.name, spec->name))
-				text = ambiguity(s, &v->spec, name, all);
+				text = ambiguity(&v->spec, name, all);
 		}
 	return text;
 }

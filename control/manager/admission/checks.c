@@ -72,20 +72,19 @@ static const struct md_port *ports_of(const struct md_service *s, size_t *n)
 	return s->spec.endpoint ? s->spec.endpoint->ports.v : NULL;
 }
 
-/* Are p and the port at this index of ports_of() on different addresses? Earlier managers give a port to one service. */
-static bool are_apart(const struct store *s, const struct md_service_spec *spec, const struct md_port *p,
-                      const struct md_service *other, size_t i)
+/* Are p and the port at this index of ports_of() on different addresses? */
+static bool are_apart(const struct md_service_spec *spec, const struct md_port *p, const struct md_service *other,
+                      size_t i)
 {
 	CLEAN_STRS struct str_list theirs = { 0 };
 	if (other->endpoint.ports.n)
 		md_service_port_addresses(other, i, &theirs);
 	else
 		md_port_addresses(&other->spec.labels, &other->spec.endpoint->ports.v[i], &theirs);
-	return store_level(s) >= 5 && !md_port_meets(&spec->labels, p, &theirs);
+	return !md_port_meets(&spec->labels, p, &theirs);
 }
 
-static int check_against(const struct store *s, const struct md_service *other, const struct md_service_spec *spec,
-                         struct mesh_err *err)
+static int check_against(const struct md_service *other, const struct md_service_spec *spec, struct mesh_err *err)
 {
 	const struct md_endpoint_spec *e = spec->endpoint;
 	size_t n;
@@ -93,7 +92,7 @@ static int check_against(const struct store *s, const struct md_service *other, 
 	for (size_t i = 0; i < e->ports.n; i++)
 		for (size_t j = 0; j < n; j++) {
 			const struct md_port *p = &e->ports.v[i], *o = &theirs[j];
-			if (!same_published(p, o) || are_apart(s, spec, p, other, j))
+			if (!same_published(p, o) || are_apart(spec, p, other, j))
 				continue;
 			/* Two host-mode ports may be on different nodes, which the scheduler ensures. */
 			if (host_mode(p) && host_mode(o))
@@ -164,7 +163,7 @@ static int check_cron(const struct md_service_spec *spec, struct mesh_err *err)
 	return rc;
 }
 
-static int check_bound_ports(const struct store *s, const struct md_service_spec *spec, struct mesh_err *err)
+static int check_bound_ports(const struct md_service_spec *spec, struct mesh_err *err)
 {
 	if (!smap_get(&spec->labels, MD_LABEL_PORTS))
 		return 0;
@@ -172,14 +171,10 @@ static int check_bound_ports(const struct store *s, const struct md_service_spec
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "labels " MD_LABEL_PORTS " and " MD_LABEL_ADDRESSES
 		                 ": both name the addresses of ports: remove one");
-	if (store_level(s) < 5)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "ports with addresses of their own (label " MD_LABEL_PORTS
-		                 ") need a version of meshd that not all managers run yet");
 	return 0;
 }
 
-static int check_traffic(const struct store *s, const struct md_service_spec *spec, struct mesh_err *err)
+static int check_traffic(const struct md_service_spec *spec, struct mesh_err *err)
 {
 	struct md_labels t;
 	int rc = md_labels_parse(&spec->labels, &t, err);
@@ -190,11 +185,7 @@ static int check_traffic(const struct store *s, const struct md_service_spec *sp
 				"label mesh.publish.%s: port %u is published in host mode, which it does not limit",
 				t.sources.n ? "sources" : "addresses", spec->endpoint->ports.v[i].published);
 	if (!rc)
-		rc = check_bound_ports(s, spec, err);
-	if (!rc && smap_get(&spec->labels, MD_LABEL_REPLACE_AFTER) && store_level(s) < MD_REPLACE_LEVEL)
-		rc = mesh_fail(err, MESH_E_INVALID,
-		               "label " MD_LABEL_REPLACE_AFTER
-		               ": needs a version of meshd that not all managers run yet");
+		rc = check_bound_ports(spec, err);
 	md_labels_fini(&t);
 	return rc;
 }
@@ -216,7 +207,7 @@ static int check_host_ports(const struct store *s, const struct md_service_spec 
 	return 0;
 }
 
-static int check_devices(const struct store *s, const struct md_service_spec *spec, struct mesh_err *err)
+static int check_devices(const struct md_service_spec *spec, struct mesh_err *err)
 {
 	CLEAN_STRS struct str_list texts = { 0 };
 	int rc = 0;
@@ -225,9 +216,6 @@ static int check_devices(const struct store *s, const struct md_service_spec *sp
 		                 DEVICE_LABEL
 		                 " is a label of the containers: use --container-label, or in a stack file "
 		                 "labels instead of deploy.labels");
-	if (md_devices(&spec->task) && store_level(s) < MD_DEVICES_LEVEL)
-		return mesh_fail(err, MESH_E_UNSUPPORTED,
-		                 "devices of services need managers that all know them: upgrade the others");
 	device_list_split(md_devices(&spec->task), &texts);
 	for (size_t i = 0; i < texts.n && !rc; i++) {
 		struct device d;
@@ -248,7 +236,7 @@ static int check_ports(const struct store *s, const struct md_service_spec *spec
 		rc = check_host_ports(s, spec, err);
 	STORE_EACH(s, STORE_SERVICE, struct md_service, other)
 		if (!rc && strcmp(other->meta.id, self))
-			rc = check_against(s, other, spec, err);
+			rc = check_against(other, spec, err);
 	STORE_EACH(s, STORE_TASK, struct md_task, t)
 		if (!rc)
 			rc = check_container(t, spec, err);
@@ -267,13 +255,13 @@ int admission_check_parts(const struct store *s, const struct md_service_spec *s
 {
 	int rc = admission_note(all, check_task(&spec->task, err), err);
 	if (!rc)
-		rc = admission_note(all, check_devices(s, spec, err), err);
+		rc = admission_note(all, check_devices(spec, err), err);
 	if (!rc)
 		rc = admission_note(all, check_update(spec->update, "UpdateConfig", err), err);
 	if (!rc)
 		rc = admission_note(all, check_update(spec->rollback, "RollbackConfig", err), err);
 	if (!rc)
-		rc = admission_note(all, check_traffic(s, spec, err), err);
+		rc = admission_note(all, check_traffic(spec, err), err);
 	if (!rc)
 		rc = admission_note(all, check_cron(spec, err), err);
 	if (!rc)

@@ -5,7 +5,6 @@
 #include "control/model/labels/labels.h"
 #include "control/model/network/lan.h"
 #include "control/model/labels/pod.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 
@@ -13,10 +12,6 @@ int admission_check_lan(const struct store *s, const struct md_network_spec *spe
 {
 	struct cidr own, other;
 	char text[CIDR_TEXT_MAX];
-	if (md_network_lan(spec) && store_level(s) < MD_NETWORKING_LEVEL)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "network '%s': driver %s needs a version of meshd that not all managers run yet",
-		                 spec->name, spec->driver.name);
 	if (!md_lan_subnet(spec, &own))
 		return 0;
 	STORE_EACH(s, STORE_NETWORK, struct md_network, n) {

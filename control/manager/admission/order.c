@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/admission/order.h"
 #include "control/model/labels/labels.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 
 static bool share_a_host_port(const struct md_endpoint_spec *a, const struct md_endpoint_spec *b)
@@ -19,8 +18,7 @@ static bool share_a_host_port(const struct md_endpoint_spec *a, const struct md_
 void admission_warn_of_order(const struct store *s, const struct md_service_spec *old,
                              const struct md_service_spec *spec, struct str_list *warnings)
 {
-	if (!spec->update || spec->update->order != MD_ORDER_START_FIRST || md_template_equal(old, spec) ||
-	    store_level(s) < MD_RELEASES_LEVEL)
+	if (!spec->update || spec->update->order != MD_ORDER_START_FIRST || md_template_equal(old, spec))
 		return;
 	enum md_service_mode mode = md_service_mode_of(spec);
 	bool port = share_a_host_port(old->endpoint, spec->endpoint);

@@ -58,9 +58,6 @@ int admission_check_pod(const struct store *s, const struct md_service_spec *spe
 		               ? mesh_fail(err, MESH_E_INVALID,
 		                           "label " MD_LABEL_POD_AFTER ": means nothing without " MD_LABEL_POD)
 		               : 0;
-	if (store_level(s) < 3)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "label " MD_LABEL_POD ": needs a version of meshd that not all managers run yet");
 	int rc = check_alone(s, spec, err);
 	STORE_EACH(s, STORE_SERVICE, struct md_service, other) {
 		if (rc || streq(other->meta.id, self) || !md_pod_same(&other->spec.labels, &spec->labels))

@@ -2,7 +2,6 @@
 #include "control/manager/allocator/former.h"
 
 #include "control/manager/allocator/own_data.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 
 static bool is_kept(const struct store *s, const struct md_attachment *a)
@@ -20,7 +19,7 @@ void former_keep(struct store_tx *tx, const struct md_task *t)
 {
 	const struct store *s = store_tx_base(tx);
 	struct md_former *f = NULL;
-	if (!former_is_due(t) || store_level(s) < MD_FORMER_LEVEL || store_tx_get(tx, STORE_FORMER, t->meta.id))
+	if (!former_is_due(t) || store_tx_get(tx, STORE_FORMER, t->meta.id))
 		return;
 	for (size_t i = 0; i < t->attachments.n; i++) {
 		if (!is_kept(s, &t->attachments.v[i]))

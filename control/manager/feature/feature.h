@@ -118,8 +118,6 @@ struct feature {
 	/* The port at which clients from outside reach the service's tasks without a published one; 0: none. */
 	uint32_t (*proxied_port)(const struct store *s, const struct md_service *svc);
 
-	/* The level that a node needs for a task with this label; 0: any. */
-	unsigned (*label_level)(const char *key);
 	/* Constrain a placement. place returns true if it has assigned the task or has it wait. */
 	bool (*service_is)(const struct md_service *svc, enum service_trait trait);
 	bool (*task_is)(struct feature_ctx *c, const struct md_service *svc, const struct md_task *t,
@@ -166,14 +164,6 @@ static inline bool service_is(const struct md_service *svc, enum service_trait t
 static inline void stack_tell(struct store_tx *tx, const char *stack, enum stack_event event)
 {
 	FEATURE_CALL(on_stack, tx, stack, event);
-}
-
-static inline unsigned label_level(const char *key)
-{
-	unsigned level = 0;
-	FEATURE_EACH(f, label_level)
-		level = level ?: f->label_level(key);
-	return level;
 }
 
 /* The first reason that a feature gives, or NULL. The caller frees it. */

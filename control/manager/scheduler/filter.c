@@ -11,14 +11,13 @@
 #include "control/model/labels/hosts.h"
 #include "control/model/labels/labels.h"
 #include "control/model/network/lan.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/node.h"
 
 bool sched_enforces_policy(const struct md_node *node)
 {
 	const struct md_node_description *d = &node->description;
-	return d->level >= 3 && d->data_plane && starts_with(d->data_plane, "ebpf");
+	return d->data_plane && starts_with(d->data_plane, "ebpf");
 }
 
 static bool has_policy(const struct sched *s, const struct md_task *t, const struct str_map *labels)
@@ -69,8 +68,6 @@ bool sched_cannot_serve(const struct sched *s, const struct md_node *node, const
 	const char *driver = node->description.data_plane;
 	if (driver && starts_with(driver, "nft") && has_policy(s, t, labels))
 		return true;
-	if (node->description.level && node->description.level < MD_NAMES_LEVEL && md_has_host_rules(labels))
-		return true;
 	return sched_cannot_encrypt(node) && any_network(s, t, md_network_encrypted);
 }
 
@@ -78,20 +75,6 @@ bool sched_cannot_serve(const struct sched *s, const struct md_node *node, const
 static enum md_disk_state disk_accepted(const struct sched *s, const struct md_task *t)
 {
 	return ID_EMPTY(t->service) ? MD_DISK_FULL : s->last_resort ? MD_DISK_NEARLY_FULL : MD_DISK_OK;
-}
-
-/* Returns the level that a node needs for the files that the release ships, or 0 if it ships none. */
-static uint8_t shipped_level(const struct md_container_spec *c)
-{
-	struct md_shipped one;
-	uint8_t level = 0;
-
-	for (size_t n = 0; md_shipped_at(c, n, &one); n++) {
-		if (one.folder)
-			return MD_FOLDERS_LEVEL;
-		level = SHIPPED_LEVEL;
-	}
-	return level;
 }
 
 void ask_init(struct ask *a, struct sched *s, const struct md_task *like)
@@ -106,14 +89,9 @@ void ask_init(struct ask *a, struct sched *s, const struct md_task *like)
 		           .rare = like->endpoint.ports.n || (r && r->generic.n),
 		           .secret = any_network(s, like, md_network_encrypted),
 		           .lan = any_network(s, like, md_network_lan),
-		           .devices = md_devices(&like->spec) != NULL,
-		           .hosts = md_has_host_rules(&like->service_labels),
-		           .shipped = shipped_level(like->spec.container),
 		           .disk = (uint8_t)disk_accepted(s, like),
 		           .fit = fit_ref(s, p, has_policy(s, like, &like->service_labels)),
 		           .service = sched_service(s, like->service.s) };
-	for (size_t i = 0; i < like->service_labels.n; i++)
-		a->level = MAX(a->level, label_level(like->service_labels.v[i].key));
 	driver_needs_of(like, s->volume, s->volume_arg, &a->drivers);
 }
 
@@ -269,14 +247,6 @@ enum sched_filter ask_dynamic(const struct ask *a, const struct snode *n, uint32
 		return SCHED_HOST_PORT;
 	if (a->secret && !n->node->description.wireguard.n)
 		return SCHED_ENCRYPTION;
-	if (a->devices && n->node->description.level < MD_DEVICES_LEVEL)
-		return SCHED_DEVICES;
-	if (n->node->description.level < a->shipped)
-		return SCHED_SHIPPED;
-	if (a->hosts && n->node->description.level < MD_NAMES_LEVEL)
-		return SCHED_HOST_NAMES;
-	if (a->level && n->node->description.level < a->level)
-		return SCHED_NETWORKING;
 	enum sched_filter lack = a->drivers.len ? driver_needs_check(&a->drivers, n->node, NULL) : SCHED_OK;
 	if (lack != SCHED_OK)
 		return lack;
@@ -348,10 +318,6 @@ static void phrase(enum sched_filter f, size_t n, char out[96])
 		[SCHED_PLATFORM] = "unsupported platform on",
 		[SCHED_HOST_PORT] = "host-mode port already in use on",
 		[SCHED_POLICY] = "mesh.allow.* and mesh.default not enforced on",
-		[SCHED_DEVICES] = "meshd is too old for devices on",
-		[SCHED_SHIPPED] = "meshd is too old for the files of a release on",
-		[SCHED_HOST_NAMES] = "meshd is too old for host names in mesh.allow.to on",
-		[SCHED_NETWORKING] = "meshd is too old for the networks or labels on",
 		[SCHED_LAN] = "network not available on",
 		[SCHED_ADDRESSES] = "no free address on",
 		[SCHED_PLUGIN] = "missing plugin on",
@@ -383,7 +349,7 @@ static enum cause add_detail(const struct ask *a, const struct snode *n, enum sc
 	} else if (f == SCHED_ENCRYPTION) {
 		const char *why = n->node->description.clear_why;
 		snprintf(out + len, SCHED_TEXT_MAX - len, "%s%s: %s", sep, n->node->description.hostname,
-		         why && *why ? why : "its meshd is older");
+		         why && *why ? why : "no reason is known");
 	} else if (f == SCHED_PLUGIN || f == SCHED_PLUGIN_VOLUME) {
 		struct mesh_err why = { 0 };
 		(void)driver_needs_check(&a->drivers, n->node, &why);

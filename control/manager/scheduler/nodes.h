@@ -116,13 +116,9 @@ struct ask {
 	struct fit *fit;
 	int64_t cpu, memory;
 	uint64_t max_replicas;
-	bool rare;       /* needs generic resources or host ports */
-	bool devices;    /* has the label mesh.devices, which earlier releases ignore */
-	bool hosts;      /* has host names in mesh.allow.to */
-	uint8_t shipped; /* A node needs this level for the files of its release. */
-	unsigned level;  /* nodes below it ignore one of its labels */
-	bool lan;        /* is on a macvlan or ipvlan network */
-	bool secret;     /* is on an encrypted network */
+	bool rare;    /* needs generic resources or host ports */
+	bool lan;     /* is on a macvlan or ipvlan network */
+	bool secret;  /* is on an encrypted network */
 	enum md_disk_state disk; /* the worst that it accepts */
 	struct driver_needs drivers;
 	struct sservice *service;

@@ -17,7 +17,6 @@ struct md_rlimit {
 /* name: of a ulimit, "nofile"; may be NULL. NULL: there is none of that name. */
 const struct md_rlimit *md_rlimit_find(const char *name);
 
-#define MD_DEVICES_LEVEL 7 /* of the store, and of the nodes that give devices to the tasks of services */
 struct md_task_spec;
 /* The value of DEVICE_LABEL (base/device/device.h) in the template of a service; NULL: it asks for no device. */
 const char *md_devices(const struct md_task_spec *t);

@@ -10,8 +10,7 @@
 #include "control/model/objects/common.h"
 
 #define MD_LABEL_CRON "mesh.cron"
-#define MD_CRON_RESTARTS 3    /* of a failed task in one run, unless the restart policy has a limit */
-#define MD_JOB_MISSED_LEVEL 6 /* of the store that has a job's missed times and its error */
+#define MD_CRON_RESTARTS 3 /* of a failed task in one run, unless the restart policy has a limit */
 
 /* What happens at its time while the last run still goes on. */
 enum md_overlap : int {

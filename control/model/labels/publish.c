@@ -4,7 +4,6 @@
 #include <ctype.h>
 
 #include "base/core/mem.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 #include "dataplane/state/listener.h"
 
@@ -141,8 +140,7 @@ const struct md_host_port *md_port_listener(const struct md_node_description *d,
 			continue;
 		if (!own.n)
 			add_node_addresses(d, &own);
-		/* A node of an earlier release closes the port, whichever addresses it has. */
-		if (listener_meets(h->address, addresses, d->level >= MD_NETWORKING_LEVEL ? &own : NULL))
+		if (listener_meets(h->address, addresses, &own))
 			return h;
 	}
 	return NULL;

@@ -6,7 +6,6 @@
 #include "base/core/mem.h"
 #include "base/net/vlan.h"
 #include "control/model/labels/labels.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
@@ -250,8 +249,6 @@ static int check_parent(const struct md_node_description *node, const char *pare
 static int check_node(const struct md_network_spec *n, const struct md_network_spec *settings,
                       const struct md_node_description *node, struct mesh_err *why)
 {
-	if (node->level < MD_NETWORKING_LEVEL)
-		return mesh_fail(why, MESH_E_UNSUPPORTED, "meshd is too old for %s", n->driver.name);
 	if (!has_driver(node, n->driver.name))
 		return mesh_fail(why, MESH_E_UNSUPPORTED, "the kernel has no %s driver", n->driver.name);
 	if (!settings)

@@ -35,17 +35,11 @@ struct md_reboot {
 	bool by_window;
 	char *missed; /* This says why the last window has not rebooted the machine. It lasts until a reboot. */
 	/* internal, from the order on: */
-	char *boot;                              /* the one that is to end */
-	SCH_LIST(struct md_reboot_count) counts; /* Read them with md_reboot_count. */
-	struct str_map old_counts;               /* They stand for the counts below MD_GATE_LEVEL. */
+	char *boot; /* the one that is to end */
+	SCH_LIST(struct md_reboot_count) counts;
+	struct str_map old_counts; /* Only control/migrate reads these. */
 };
 extern const struct schema md_reboot_schema, md_reboot_count_schema;
-
-/* Writes the count in the form of the store's level. */
-void md_reboot_add_count(struct md_reboot *r, const struct md_reboot_count *count, unsigned level);
-/* Returns false if there are only i counts. */
-bool md_reboot_count(const struct md_reboot *r, size_t i, struct md_reboot_count *out);
-void md_reboot_clear_counts(struct md_reboot *r);
 
 /* Returns whether the reboot is done, skipped, cancelled or failed. */
 static inline bool md_reboot_ended(const struct md_reboot *r)

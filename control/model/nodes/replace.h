@@ -10,7 +10,6 @@
 #include "control/model/objects/node.h"
 
 #define MD_LABEL_REPLACE_AFTER "mesh.replace.after"
-#define MD_REPLACE_LEVEL 6 /* of the store: earlier managers do not know the label */
 #define MD_REPLACE_NEVER INT64_MAX
 #define MD_DOWN_PERIODS 3 /* heartbeat periods of silence until a node is DOWN */
 

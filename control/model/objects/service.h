@@ -66,7 +66,7 @@ enum md_job_clock : uint8_t {
 	MD_JOB_UNTIMED,
 	MD_JOB_RESTS,
 	MD_JOB_RUNS,
-	MD_JOB_CANCELLED, /* untimed; its run ends at the first failure. Earlier versions take it for MD_JOB_UNTIMED */
+	MD_JOB_CANCELLED, /* untimed; its run ends at the first failure */
 };
 struct md_job_status {
 	struct md_version iteration;

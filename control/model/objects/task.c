@@ -116,30 +116,9 @@ SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(4, TIME, "ExpiresAt", until, SCH_SINCE(MD_FORMER_LEVEL)));
 #undef T
 
-/* Earlier levels mark a restart by the spec version 0. */
-enum md_replacement md_task_replacement(const struct md_task *t)
-{
-	if (!t->old_moving)
-		return t->replacement;
-	return t->spec_version.index ? MD_REPLACEMENT_MOVE : MD_REPLACEMENT_RESTART;
-}
-
-void md_task_set_replacement(struct md_task *t, enum md_replacement how, unsigned level)
-{
-	if (level >= MD_GATE_LEVEL) {
-		t->replacement = (int)how;
-		t->old_moving = false;
-		return;
-	}
-
-	t->old_moving = how != MD_REPLACEMENT_NONE;
-	if (how == MD_REPLACEMENT_RESTART)
-		t->spec_version.index = 0;
-}
-
 bool md_task_up_to_date(const struct md_task *t, const struct md_service *svc)
 {
-	return t->spec_version.index == svc->spec_version.index && md_task_replacement(t) != MD_REPLACEMENT_RESTART;
+	return t->spec_version.index == svc->spec_version.index && t->replacement != MD_REPLACEMENT_RESTART;
 }
 
 const char *md_task_network_of(const struct md_task *t)

@@ -112,8 +112,8 @@ struct md_task {
 	struct str_map anonymous;       /* the anonymous volumes that it takes over from its slot: path -> name */
 	struct str_list new_folders;    /* It has left these behind in a failover, so its node may make them. */
 	struct str_list mounted_files;  /* Its service has these (service.h). */
-	enum md_replacement replacement; /* read it with md_task_replacement */
-	bool old_moving;                /* It stands for a replacement below MD_GATE_LEVEL. */
+	enum md_replacement replacement;
+	bool old_moving;                /* Only control/migrate reads this. */
 	struct md_stop_wait *stop_wait; /* It is NULL unless a stop waits, and for that of an update. */
 	bool drained;                   /* every live node has acknowledged that no new connection goes to it */
 	bool known;                     /* every live node has acknowledged that it serves */
@@ -143,9 +143,6 @@ struct md_former {
 extern const struct sch_enum md_task_state_names, md_traffic_names;
 extern const struct schema md_task_status_schema, md_attachment_schema, md_task_schema, md_former_schema;
 
-enum md_replacement md_task_replacement(const struct md_task *t);
-/* Writes it in the form of the store's level. */
-void md_task_set_replacement(struct md_task *t, enum md_replacement how, unsigned level);
 /* Has the task the service's present spec, and has nobody restarted it? */
 bool md_task_up_to_date(const struct md_task *t, const struct md_service *svc);
 /* Why the task has failed or waits. */

@@ -8,8 +8,6 @@
 
 #include "control/model/objects/secret.h"
 
-#define MD_CERTIFICATES_LEVEL 8 /* of the store */
-
 #define MD_SECRET_CERTIFICATE "certificate:" /* and a host name: its chain and then its key, PEM */
 #define MD_SECRET_AUTHORITY "authority:root" /* the root that signs names, and its key, PEM */
 #define MD_SECRET_ACCOUNT "acme:account"     /* the key of the ACME account, PEM */

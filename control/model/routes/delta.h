@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   what the proxy of every node needs besides endpoints and bans, as plain objects. They travel in a wire_assign,
- *         with the changes of the data plane, to nodes of MD_DOOR_LEVEL.
+ *         with the changes of the data plane.
  * Owner:  a struct door_change owns its object.
  * Secret: a door_cert has a private key, so none of this is written to a node's state directory.
  */

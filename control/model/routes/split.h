@@ -10,9 +10,8 @@
 
 #include "control/model/routes/delta.h"
 
-#define MD_SPLIT_RULES_LEVEL 8 /* of the store, and of the nodes that follow them */
-#define MD_SPLIT_RULES_MAX 64  /* of one label */
-#define MD_SPLIT_NAME_MAX 64   /* characters */
+#define MD_SPLIT_RULES_MAX 64 /* of one label */
+#define MD_SPLIT_NAME_MAX 64  /* characters */
 #define MD_SPLIT_VALUE_MAX 128
 
 #define MD_LABEL_SPLIT_HEADER "mesh.split.header"

@@ -3,12 +3,12 @@
 
 static uint64_t present_number(const struct md_service *s)
 {
-	return s->spec_number ? s->spec_number : s->previous_spec ? 2 : 1;
+	return s->spec_number ?: 1;
 }
 
 static int64_t present_since(const struct md_service *s)
 {
-	return s->spec_number ? s->spec_since : s->previous_spec ? 0 : s->meta.created_at;
+	return s->spec_number ? s->spec_since : s->meta.created_at;
 }
 
 bool md_same_but_credentials(const struct md_service_spec *a, const struct md_service_spec *b)
@@ -31,7 +31,7 @@ bool md_same_but_replicas(const struct md_service_spec *a, const struct md_servi
 	return md_same_but_credentials(&like, b);
 }
 
-static void append(struct md_service *s, const struct md_service_spec *spec, uint64_t number, int64_t since)
+void md_history_append(struct md_service *s, const struct md_service_spec *spec, uint64_t number, int64_t since)
 {
 	CLEAN_BUF struct buf b = { 0 };
 	sch_encode(&md_service_spec_schema, spec, &b);
@@ -70,17 +70,12 @@ static void make_room(struct md_service *s, const struct md_service_spec *presen
 	}
 }
 
-void md_history_keep(struct md_service *s, const struct md_service_spec *next, unsigned level, int64_t now)
+void md_history_keep(struct md_service *s, const struct md_service_spec *next, int64_t now)
 {
-	if (level < MD_HISTORY_LEVEL)
-		return;
-	uint64_t number = present_number(s);
-	if (!s->spec_number && s->previous_spec)
-		append(s, s->previous_spec, 1, 0);
 	s->spec_since = present_since(s);
-	s->spec_number = number;
+	s->spec_number = present_number(s);
 	if (!md_same_but_credentials(&s->spec, next)) {
-		append(s, &s->spec, s->spec_number++, s->spec_since);
+		md_history_append(s, &s->spec, s->spec_number++, s->spec_since);
 		s->spec_since = now;
 	}
 	make_room(s, next);
@@ -96,8 +91,6 @@ static void add_copy(struct md_history *h, const struct md_service_spec *spec, u
 void md_history_read(const struct md_service *s, struct md_history *out)
 {
 	out->n = 0;
-	if (!s->spec_number && s->previous_spec)
-		add_copy(out, s->previous_spec, 1, 0);
 	for (size_t i = 0; i < s->earlier.n && out->n < MD_HISTORY_MAX - 1; i++) {
 		const struct md_earlier_spec *stored = &s->earlier.v[i];
 		struct md_history_entry *e = &out->v[out->n];

@@ -8,7 +8,6 @@
 
 #include "control/model/objects/service.h"
 
-#define MD_HISTORY_LEVEL 7           /* of the store */
 #define MD_HISTORY_MAX 10            /* specs, with the present one */
 #define MD_HISTORY_BYTES (256 << 10) /* of the earlier ones together, since each change of the service writes them */
 
@@ -16,8 +15,10 @@
 bool md_same_but_credentials(const struct md_service_spec *a, const struct md_service_spec *b);
 bool md_same_but_replicas(const struct md_service_spec *a, const struct md_service_spec *b);
 
-/* Call it before next replaces the spec of s. New registry credentials alone make no entry. level: of the store. */
-void md_history_keep(struct md_service *s, const struct md_service_spec *next, unsigned level, int64_t now);
+/* Call it before next replaces the spec of s. New registry credentials alone make no entry. */
+void md_history_keep(struct md_service *s, const struct md_service_spec *next, int64_t now);
+/* Adds the newest of the earlier specs, without making room for it. */
+void md_history_append(struct md_service *s, const struct md_service_spec *spec, uint64_t number, int64_t since);
 
 struct md_history {
 	struct md_history_entry {
@@ -27,6 +28,6 @@ struct md_history {
 	} v[MD_HISTORY_MAX];
 	size_t n;
 };
-/* Oldest first, so the present spec is the last. Of a service from before that level, it has the previous spec. */
+/* Oldest first, so the present spec is the last. */
 void md_history_read(const struct md_service *s, struct md_history *out);
 void md_history_fini(struct md_history *h);

@@ -336,7 +336,7 @@ static void add_up(struct loads *l)
 			load->quiet_ns = quiet;
 		load->in_use |= s->sleeps && s->used_at == s->at;
 		load->cpu += s->cpu;
-		load->arrivals = true;
+		load->arrivals = true; /* A leader of 0.5.0 ignores `arrived` without it. */
 		if (!s->own_network)
 			continue;
 		load->open += s->now.open;

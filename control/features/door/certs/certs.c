@@ -13,7 +13,6 @@
 #include "control/features/door/x509/authority.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/cluster.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/secret.h"
 #include "control/model/objects/service.h"
 
@@ -67,10 +66,10 @@ struct name {
 	struct bytes pem;               /* This replaces the stored data, unless it is empty. */
 };
 
-static void set_error(const struct store *s, struct md_certificate *c, enum cause cause, const char *text)
+static void set_error(struct md_certificate *c, enum cause cause, const char *text)
 {
 	str_set(&c->error, text);
-	if (text && store_level(s) >= MD_CAUSES_LEVEL)
+	if (text)
 		c->cause = cause ?: CAUSE_OTHER;
 	else
 		c->cause = CAUSE_NONE;
@@ -161,15 +160,13 @@ static void take_own(struct step *st, struct name *n)
 {
 	const struct own_secrets *own = &n->wish->own;
 	if (n->wish->error) {
-		set_error(st->s, &n->c, CAUSE_NONE, n->wish->error);
+		set_error(&n->c, CAUSE_NONE, n->wish->error);
 		return;
 	}
 
 	CLEAN_FREE char *origin = xasprintf("%s %s", own->v[0]->meta.id, own->v[1] ? own->v[1]->meta.id : "");
-	bool keeps_names = store_level(st->s) >= MD_RELEASES_LEVEL;
 	bool unchanged = n->c.source == MD_CERT_SECRET && streq(n->c.origin, origin);
-	bool lacks_names = keeps_names && !n->c.names.n;
-	if (unchanged && !lacks_names) {
+	if (unchanged) {
 		clear_error(&n->c);
 		return;
 	}
@@ -181,13 +178,12 @@ static void take_own(struct step *st, struct name *n)
 	struct mesh_err err;
 	struct bundle b;
 	if (read_own(st, n, origin, &b, &err)) {
-		set_error(st->s, &n->c, CAUSE_NONE, err.msg);
+		set_error(&n->c, CAUSE_NONE, err.msg);
 	} else {
 		clear_error(&n->c);
 		set_data(&n->c, MD_CERT_SECRET, origin, b.not_before, b.not_after);
 		bytes_set(&n->pem, b.pem.p, b.pem.n);
-		if (keeps_names)
-			strs_add_all(&n->c.names, &b.names);
+		strs_add_all(&n->c.names, &b.names);
 	}
 	bundle_fini(&b);
 }
@@ -262,7 +258,7 @@ static void sign_if_due(struct step *st, struct name *n)
 
 	struct mesh_err err;
 	if (sign(st, n, &err)) {
-		set_error(st->s, &n->c, CAUSE_NONE, err.msg);
+		set_error(&n->c, CAUSE_NONE, err.msg);
 		st->keys--; /* Failures must not make the next step follow at once. */
 		wake_at(st, st->now + PAUSE_FIRST);
 		return;
@@ -299,7 +295,7 @@ static void ensure_account(struct step *st, struct name *n)
 
 	st->has_account = true;
 	if (authority_account(&key, &thumbprint, &err)) {
-		set_error(st->s, &n->c, CAUSE_NONE, err.msg);
+		set_error(&n->c, CAUSE_NONE, err.msg);
 		wake_at(st, st->now + PAUSE_FIRST);
 		return;
 	}
@@ -381,7 +377,7 @@ static void queue_if_due(struct step *st, struct name *n)
 	const char *why_not = NULL;
 	enum cause cause = obstacle(st, &n->c, &why_not);
 	if (why_not) {
-		set_error(st->s, &n->c, cause, why_not);
+		set_error(&n->c, cause, why_not);
 		return;
 	}
 	if (!n->c.attempts)
@@ -429,7 +425,7 @@ static const struct md_secret *secret_in_tx(const struct step *st, const char *h
 /* A name waits for the first order of its wildcard, which may spare it its own. */
 static bool awaits_wildcard(const struct step *st, const char *host)
 {
-	if (*host == '*' || store_level(st->s) < MD_RELEASES_LEVEL)
+	if (*host == '*')
 		return false;
 
 	CLEAN_FREE char *wildcard = xasprintf("*%s", host + strcspn(host, "."));
@@ -528,7 +524,7 @@ static void step_name(struct step *st, const char *host, const struct wish *wish
 
 	if (n.c.ordering && !map_has(st->leader->orders, host)) {
 		n.c.ordering = false;
-		set_error(st->s, &n.c, CAUSE_ACME_INTERRUPTED,
+		set_error(&n.c, CAUSE_ACME_INTERRUPTED,
 		          "the order was interrupted, because its leader was lost or restarted");
 	}
 	if (n.c.wanted != wish->source)
@@ -586,8 +582,6 @@ int64_t certs_step(struct store_tx *tx, const struct certs_leader *leader, struc
 		           .next = INT64_MAX,
 		           .has_account = certs_thumbprint(s) != NULL,
 		           .authority = store_by_name(s, STORE_SECRET, MD_SECRET_AUTHORITY) };
-	if (store_level(s) < MD_CERTIFICATES_LEVEL)
-		return INT64_MAX;
 
 	wishes_gather(s, st.directory, &wishes);
 	STORE_EACH(s, STORE_SECRET, struct md_secret, secret)
@@ -603,10 +597,8 @@ int64_t certs_step(struct store_tx *tx, const struct certs_leader *leader, struc
 		if (secret->certificate && !map_has(&wishes, secret->certificate->host))
 			step_unused(&st, store_tx_get(tx, STORE_SECRET, secret->meta.id));
 
-	if (store_level(s) >= MD_RELEASES_LEVEL) {
-		store_tokens(&st);
-		wake_at(&st, cover_choose(tx, &st.secrets, &wishes));
-	}
+	store_tokens(&st);
+	wake_at(&st, cover_choose(tx, &st.secrets, &wishes));
 	begin_orders(&st);
 
 	vec_fini(&st.due);
@@ -665,7 +657,7 @@ static void record_failure(struct md_certificate *c, const struct failure *f, co
 	int64_t now = store_tx_now(tx);
 
 	c->retry_at = now + pause_after_failure(c, f, now);
-	set_error(store_tx_base(tx), c, f->cause, f->text);
+	set_error(c, f->cause, f->text);
 }
 
 static void fail(struct md_certificate *c, const char *reason, const struct store_tx *tx)

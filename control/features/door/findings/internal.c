@@ -4,7 +4,6 @@
 
 #include "base/net/ip_addr.h"
 #include "control/features/door/findings/findings.h"
-#include "control/features/door/level.h"
 #include "control/features/door/routes/port.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/node.h"
@@ -15,8 +14,6 @@
 static const char *problem_of(const struct md_node *n)
 {
 	const struct md_node_description *d = &n->description;
-	if (d->level && d->level < DOOR_INTERNAL_LEVEL)
-		return "it runs a version without " MD_LABEL_HTTP_INTERNAL ": upgrade it";
 	return d->proxy_problem && *d->proxy_problem ? d->proxy_problem : NULL;
 }
 

@@ -21,7 +21,7 @@
  * - service gives a word that begins with the id of the service that was to answer, perhaps after a "-". Any other
  *   word means that the proxy has answered by itself.
  * - server gives a word that begins with the id of the task, perhaps after a "-".
- * The server, the termination state and gRPC's status are appended to the service's word, where older daemons ignore them.
+ * The server, the termination state and gRPC's status are appended to the service's word.
  */
 #define DOOR_LINE_REQUEST(name, service, server)                                                                       \
 	"%ST %Tw %Tc %Tr %Ta " name " " service "/" server "!%ts/%[var(txn.grpc,-)]"

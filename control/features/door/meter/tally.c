@@ -581,7 +581,7 @@ static void explain_share(void *arg, const char *service, const char *task, uint
 	explain_task(arg, service, task, (struct why_share){ .percent = percent });
 }
 
-/* The share is given as full, so that an older manager does not take the pause for errors. */
+/* The share is full, because only errors lower it. */
 static void explain_pause(void *arg, const char *service, const char *task)
 {
 	explain_task(arg, service, task, (struct why_share){ .percent = DOOR_SHARE_FULL, .slow = true });

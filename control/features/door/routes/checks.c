@@ -3,7 +3,6 @@
 
 #include "base/spec/routes/further.h"
 #include "base/spec/routes/options.h"
-#include "control/features/door/level.h"
 #include "control/features/door/routes/port.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
@@ -26,7 +25,7 @@ static bool is_checked_by_its_node(const struct store *s, const struct md_servic
 		return false;
 
 	const struct md_node *node = store_get(s, STORE_NODE, t->node.s);
-	if (!node || node->description.level < DOOR_HANDSHAKES_LEVEL)
+	if (!node)
 		return false;
 
 	/* A node whose proxy does not work would hold the update up for a fault that is not the task's. */

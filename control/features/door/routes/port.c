@@ -49,8 +49,8 @@ static bool listens_on(const struct md_task_status *s, uint32_t port)
 }
 
 /*
- * Could the status omit a port on which the task listens? Both ingress_ports and listens are bounded, and earlier
- * releases send only listens.
+ * Could the status omit a port on which the task listens? Both ingress_ports and listens are bounded, and a
+ * status may have only listens.
  */
 static bool may_omit(const struct md_task_status *s, uint32_t port)
 {

@@ -302,9 +302,9 @@ static void on_end(void *arg, enum rpc_dial_state state, const struct mesh_err *
 	if (err->code != MESH_E_EXHAUSTED)
 		log_info("an image did not come from another node image=%s node=%s reason=\"%s\"", x->f->ref, node,
 		         err->msg);
-	/* It cannot send the rest: it is of an earlier release, or its archive is another one. */
-	if (state != RPC_CONNECTING && x->rest && x->bytes == x->before &&
-	    (err->code == MESH_E_PROTOCOL || err->code == MESH_E_CONFLICT) && drop_bytes(x))
+	/* It cannot send the rest: its archive is another one. */
+	if (state != RPC_CONNECTING && x->rest && x->bytes == x->before && err->code == MESH_E_CONFLICT &&
+	    drop_bytes(x))
 		x->at--;
 	next_node(x);
 }

@@ -4,7 +4,6 @@
 #include "control/features/policy/api/handlers.h"
 #include "control/features/policy/bans.h"
 #include "control/model/objects/bans.h"
-#include "control/model/objects/levels.h"
 
 #define LONGEST_NS (NS_PER_SEC * 86400 * 365 * 100)
 
@@ -52,13 +51,6 @@ static void answer(struct req *r, const char *key)
 static int add(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
 	struct request *q = r->data;
-	strs_clear(&q->notes);
-	STORE_EACH(r->store, STORE_NODE, struct md_node, n) {
-		if (n->description.level >= MD_BANS_LEVEL || n->status.state != MD_NODE_READY)
-			continue;
-		strs_addf(&q->notes, "node %s runs a version without bans, and lets these clients in: upgrade it",
-		          md_node_name(n));
-	}
 	return bans_add(tx, &q->addresses, q->duration_ns ? store_tx_now(tx) + q->duration_ns : 0, err);
 }
 

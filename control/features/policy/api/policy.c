@@ -61,7 +61,7 @@ static int read_call(struct req *r, const struct store *s, struct policy_call *o
 	return rc;
 }
 
-/* A node that is older, or does not answer, adds none. */
+/* A node that does not answer adds none. */
 static void read_givens(const struct map *records, struct policy_givens *out)
 {
 	MAP_FOREACH(records, e) {

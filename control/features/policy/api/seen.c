@@ -4,7 +4,6 @@
 #include "control/features/policy/api/handlers.h"
 #include "control/manager/exposure/inside.h"
 #include "control/model/labels/hosts.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
@@ -87,7 +86,6 @@ static void add_calls(const struct owners *o, const json_t *calls, struct map *s
 		if (!from || !to)
 			continue;
 		CLEAN_FREE char *key = call_key(from, to, port_of(c));
-		/* Nodes of the previous release do not count. */
 		json_int_t told = json_integer_value(json_object_get(c, "Sockets"));
 		uintptr_t sockets = told > 0 && told <= INT32_MAX ? (uintptr_t)told : 1;
 		map_put(seen, key, (void *)((uintptr_t)map_get(seen, key) + sockets));
@@ -98,7 +96,7 @@ static void add_calls(const struct owners *o, const json_t *calls, struct map *s
 static const char *host_of(const struct owners *o, const json_t *call, char name[MD_HOST_SIZE])
 {
 	struct ip_addr ip;
-	if (store_level(o->s) < MD_NAMES_LEVEL || md_host_parse(md_json_text(call, "Host"), name, NULL) || *name == '*')
+	if (md_host_parse(md_json_text(call, "Host"), name, NULL) || *name == '*')
 		return "";
 	if (ip_addr_parse(md_json_text(call, "To"), &ip, NULL) || dp_inside_has(&o->inside, &ip))
 		return "";
@@ -119,16 +117,15 @@ static void add_host(const struct owners *o, const char *from, const json_t *cal
 	buf_fini(&w.b);
 }
 
-/* Adds a node's calls to the outside to hosts. Older nodes have these only among their Calls. */
+/* Adds a node's calls to the outside to hosts. */
 static void add_hosts(const struct owners *o, const json_t *answer, struct map *hosts)
 {
-	const json_t *named = json_object_get(answer, "Hosts"), *c;
-	const json_t *calls = named ?: json_object_get(answer, "Calls");
+	const json_t *calls = json_object_get(answer, "Hosts"), *c;
 	size_t i;
 
 	json_array_foreach(calls, i, c) {
 		const char *from = name_at(o, md_json_text(c, "From"));
-		if (from && (named || !*md_json_text(c, "To")))
+		if (from)
 			add_host(o, from, c, hosts);
 	}
 }

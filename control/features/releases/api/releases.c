@@ -14,7 +14,6 @@
 #include "control/manager/admission/spec_faults.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/labels.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/secret.h"
 
@@ -505,9 +504,6 @@ static int build(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
 	const struct api *api = r->api;
 	char version[STACK_VERSION_LEN + 1];
-	if (store_level(r->store) < MD_RELEASES_LEVEL)
-		return mesh_fail(err, MESH_E_UNSUPPORTED,
-		                 "releases need managers that all know them: upgrade the others");
 
 	const char *expected = body_text(r->json, "Version");
 	stack_version(r->store, r->arg[0], version);

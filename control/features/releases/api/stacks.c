@@ -5,7 +5,6 @@
 #include "control/features/releases/history.h"
 #include "control/features/releases/states.h"
 #include "control/manager/feature/feature.h"
-#include "control/model/objects/levels.h"
 
 /* A service that the release has not reached yet is no drift. */
 static void write_drift(struct jw *w, const struct store *s, const struct md_release *newest)
@@ -33,10 +32,11 @@ static void api_mesh_stack_inspect(struct req *r)
 	struct jw w = jw_begin('{');
 	jw_kstr(&w, "Name", r->arg[0]);
 	jw_kstr(&w, "Version", version);
-	jw_kbool(&w, "KeepsReleases", store_level(r->store) >= MD_RELEASES_LEVEL);
-	jw_kbool(&w, "ShipsFiles", store_level(r->store) >= SHIPPED_LEVEL);
-	jw_kbool(&w, "KeepsFolders", store_level(r->store) >= MD_FOLDERS_LEVEL);
-	jw_kbool(&w, "ProvesFolders", store_level(r->store) >= MD_IDENTITY_LEVEL);
+	/* meshctl 0.5.0 uses these abilities only if the answer names them. */
+	jw_kbool(&w, "KeepsReleases", true);
+	jw_kbool(&w, "ShipsFiles", true);
+	jw_kbool(&w, "KeepsFolders", true);
+	jw_kbool(&w, "ProvesFolders", true);
 	jw_kint(&w, "WayBack", (int64_t)stack_way_back(r->store, r->arg[0]));
 	write_drift(&w, r->store, all.len ? all.data[all.len - 1] : NULL);
 

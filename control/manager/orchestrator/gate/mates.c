@@ -25,8 +25,8 @@ static bool leaves_too(const struct store *s, const struct md_service *svc, cons
 {
 	if (cause == MD_STOP_SCALE)
 		return !md_service_has_slot(svc, mate->slot);
-	return !mate->stays && (md_task_replacement(mate) == MD_REPLACEMENT_MOVE ||
-	                        !node_keeps_tasks(store_get(s, STORE_NODE, mate->node.s)));
+	return !mate->stays &&
+	       (mate->replacement == MD_REPLACEMENT_MOVE || !node_keeps_tasks(store_get(s, STORE_NODE, mate->node.s)));
 }
 
 /* A mate that starts its successor first needs the asker's successor in its new pod. */

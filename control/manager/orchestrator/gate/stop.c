@@ -2,7 +2,6 @@
 #include "control/manager/orchestrator/gate/stop.h"
 
 #include "control/manager/orchestrator/step/edit.h"
-#include "control/model/objects/levels.h"
 
 /* No event wakes a service for a change in another one. */
 #define POLL_NS NS_PER_SEC
@@ -87,7 +86,7 @@ struct verdict view_ask(struct reconcile *rec, struct view *v, struct stop stop)
 	if (rec->updating)
 		update_note_wait(rec, stop.cause, &verdict);
 	bool is_ordinary = stop.cause == MD_STOP_UPDATE && verdict.reason != MD_WAIT_MEMBER;
-	if (!is_ordinary && store_level(rec->orch->s) >= MD_GATE_LEVEL)
+	if (!is_ordinary)
 		store_wait(rec, v, stop.cause, &verdict);
 	return verdict;
 }

@@ -8,7 +8,6 @@
 #include "control/model/labels/pod.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/nodes/replace.h"
-#include "control/model/objects/levels.h"
 
 static bool is_away(const struct md_task *t)
 {
@@ -21,7 +20,7 @@ void home_inherit(struct reconcile *rec, const struct slot *s, struct md_task *t
 	for (size_t i = 0; i < s->n; i++)
 		if (!s->v[i].deleted && s->v[i].t->stays && !md_task_ended(s->v[i].t))
 			v = &s->v[i];
-	if (!v || v->deleted || rec->mode != MD_MODE_REPLICATED || store_level(rec->orch->s) < MD_REBOOT_LEVEL)
+	if (!v || v->deleted || rec->mode != MD_MODE_REPLICATED)
 		return;
 	const struct md_task *old = v->t;
 	const struct md_node *n = store_get(rec->orch->s, STORE_NODE, old->node.s);
@@ -36,7 +35,7 @@ void home_inherit(struct reconcile *rec, const struct slot *s, struct md_task *t
 			t->homing = MD_HOME_RETURNS;
 	} else if (returns) {
 		t->home = old->home;
-		t->homing = md_task_replacement(old) ? MD_HOME_PREFERRED : MD_HOME_RETURNS;
+		t->homing = old->replacement ? MD_HOME_PREFERRED : MD_HOME_RETURNS;
 	}
 }
 

@@ -103,7 +103,7 @@ const struct md_task *overlap_predecessor(const struct overlap *o, const struct 
 	if (o->turn && !streq(o->turn->meta.id, t->meta.id))
 		return NULL;
 	const struct md_task *old = map_get(&o->olds, slot_key(t->slot, t->node.s, key));
-	bool rebalanced = old && md_task_replacement(old) == MD_REPLACEMENT_MOVE &&
-	                  old->spec_version.index == t->spec_version.index;
+	bool rebalanced =
+		old && old->replacement == MD_REPLACEMENT_MOVE && old->spec_version.index == t->spec_version.index;
 	return rebalanced ? NULL : old;
 }

@@ -15,7 +15,6 @@
 #include "control/manager/scheduler/last_resort.h"
 #include "control/model/labels/pod.h"
 #include "control/model/labels/stateful.h"
-#include "control/model/objects/levels.h"
 
 #define TRIES 5000 /* tasks that one step tries to place, so that it ends soon; the rest waits for the next one */
 
@@ -74,17 +73,14 @@ void place_wait(struct orch *orch, const struct md_task *t, int state, const cha
 		e->status.state = state;
 	str_set(&e->status.err, why);
 	free(TAKE(e->status.parts));
-	e->status.cause = store_level(orch->s) >= MD_CAUSES_LEVEL ? cause : CAUSE_NONE;
+	e->status.cause = cause;
 	str_set(&e->status.message, said);
 	home_await(orch, e);
 	e->status.timestamp = orch->now;
 }
 
-void place_note_parts(const struct orch *orch, struct md_task *t, struct wait_parts parts)
+void place_note_parts(struct md_task *t, struct wait_parts parts)
 {
-	if (store_level(orch->s) < MD_MEMBERS_LEVEL)
-		return;
-
 	if (!t->status.parts)
 		t->status.parts = XNEW(struct wait_parts);
 	*t->status.parts = parts;
@@ -151,7 +147,7 @@ static void explain_node(struct orch *orch, struct md_task *t)
 	struct wait_parts parts = { .fact_len = (uint32_t)strlen(text) };
 	if (detail[0])
 		parts.detail_at = (uint32_t)(strlen(message) - strlen(detail));
-	place_note_parts(orch, t, parts);
+	place_note_parts(t, parts);
 }
 
 static void confirm(struct orch *orch, const struct md_task *t)
@@ -353,7 +349,7 @@ static bool take_room(struct orch *orch, const char *id, const struct md_task *o
 static void place_stop_first(struct orch *orch, const struct pick *v, size_t n)
 {
 	const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, v[0].t->service.s);
-	if (!svc || !update_starts_first(svc) || store_level(orch->s) < MD_RELEASES_LEVEL)
+	if (!svc || !update_starts_first(svc))
 		return;
 	struct overlap o = { 0 };
 	bool surveyed = false;

@@ -9,6 +9,6 @@ void orch_place(struct orch *orch);
 void place_wait(struct orch *orch, const struct md_task *t, int state, const char *message, enum cause cause,
                 const char *why);
 /* Notes the parts of the texts that place_wait has just given the task, if the store can hold them. */
-void place_note_parts(const struct orch *orch, struct md_task *t, struct wait_parts parts);
+void place_note_parts(struct md_task *t, struct wait_parts parts);
 /* The scheduler has given the task its node. */
 void place_assigned(struct orch *orch, struct md_task *t, const char *message);

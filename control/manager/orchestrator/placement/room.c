@@ -10,7 +10,7 @@
 
 void orch_networks_fill(struct orch *orch)
 {
-	if (orch->alloc_seen == alloc_changes(orch->alloc) || store_level(orch->s) < 3)
+	if (orch->alloc_seen == alloc_changes(orch->alloc))
 		return;
 	orch->alloc_seen = alloc_changes(orch->alloc);
 	STORE_EACH(orch->s, STORE_NETWORK, struct md_network, n) {

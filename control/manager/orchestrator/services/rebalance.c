@@ -59,9 +59,8 @@ static void stop(struct reconcile *rec)
 	for (size_t i = 0; i < rec->slots.len; i++)
 		for (size_t k = 0; k < rec->slots.data[i].n; k++) {
 			struct view *v = &rec->slots.data[i].v[k];
-			if (!v->deleted && md_task_replacement(v->t) == MD_REPLACEMENT_MOVE)
-				md_task_set_replacement(view_edit(rec, v), MD_REPLACEMENT_NONE,
-				                        store_level(rec->orch->s));
+			if (!v->deleted && v->t->replacement == MD_REPLACEMENT_MOVE)
+				view_edit(rec, v)->replacement = MD_REPLACEMENT_NONE;
 		}
 	orch_dirty(rec->orch, rec->m->id);
 }
@@ -100,7 +99,7 @@ static struct view *worst_on(const struct reconcile *rec, const struct md_node *
 
 static void set_moving(struct reconcile *rec, struct view *v)
 {
-	md_task_set_replacement(view_edit(rec, v), MD_REPLACEMENT_MOVE, store_level(rec->orch->s));
+	view_edit(rec, v)->replacement = MD_REPLACEMENT_MOVE;
 	orch_dirty(rec->orch, rec->m->id);
 }
 

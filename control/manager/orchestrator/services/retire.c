@@ -83,9 +83,9 @@ static enum md_stop_cause cause_of(struct reconcile *rec, const struct slot *s, 
 		return MD_STOP_MISPLACED;
 	if (v->node->description.leaving)
 		return md_reboot_under_way(v->node) ? MD_STOP_REBOOT : MD_STOP_SHUTDOWN;
-	if (!node_keeps_tasks(v->node) || !md_task_replacement(v->t))
+	if (!node_keeps_tasks(v->node) || !v->t->replacement)
 		return MD_STOP_DRAIN;
-	return md_task_replacement(v->t) == MD_REPLACEMENT_RESTART ? MD_STOP_RESTART : MD_STOP_REBALANCE;
+	return v->t->replacement == MD_REPLACEMENT_RESTART ? MD_STOP_RESTART : MD_STOP_REBALANCE;
 }
 
 struct stop retire_question(struct reconcile *rec, const struct slot *s, const struct view *v)

@@ -14,7 +14,6 @@
 #include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/manager/orchestrator/updates/updater.h"
 #include "control/model/objects/cluster.h"
-#include "control/model/objects/levels.h"
 #include "control/manager/orchestrator/services/retire.h"
 
 /* ---- the tasks of a service, sorted into slots ---- */
@@ -124,7 +123,7 @@ static void retire_dead(struct reconcile *rec, struct slot *s, struct view *v)
 		}
 	}
 	/* Its machine has stopped it without a word of the leader. */
-	if (t->status.state == MD_TASK_SHUTDOWN && store_level(rec->orch->s) >= MD_REBOOT_LEVEL)
+	if (t->status.state == MD_TASK_SHUTDOWN)
 		orch_edit_task(rec->orch, t->meta.id)->stays = true;
 	bool completes = t->status.state == MD_TASK_COMPLETE && rec->mode >= MD_MODE_REPLICATED_JOB;
 	view_force(rec, v, MD_STOP_SPARE, completes ? MD_TASK_COMPLETE : MD_TASK_SHUTDOWN);
@@ -159,7 +158,7 @@ static void file_wanted(struct reconcile *rec, struct slot *s, struct view *v)
 	if (placed && (v->lost || cut_off || drained || task_is(rec->orch, rec->svc, t, TASK_MISPLACED) ||
 	               (current && !sched_matcher_ok(rec->match, n)))) {
 		file_stranded(s, v, v->lost || cut_off);
-	} else if (current && placed && md_task_replacement(t)) {
+	} else if (current && placed && t->replacement) {
 		file_stranded(s, v, false);
 		s->moving = true;
 	} else if (!current) {
@@ -234,7 +233,7 @@ static struct view *elder(const struct slot *s)
 /* The task that a user wants replaced (replace.h), or NULL. */
 static struct view *restarted(const struct slot *s)
 {
-	bool restarts = s->moving && !s->down && md_task_replacement(s->stranded->t) == MD_REPLACEMENT_RESTART;
+	bool restarts = s->moving && !s->down && s->stranded->t->replacement == MD_REPLACEMENT_RESTART;
 	return restarts ? s->stranded : NULL;
 }
 

@@ -109,7 +109,6 @@ void timed_decide(struct reconcile *rec, const struct md_cron *c, bool busy)
 	int64_t wrong = c->at.hours == EVERY_HOUR ? CLOCK_WRONG_HOURLY : CLOCK_WRONG;
 	bool fresh = !streq(j->schedule, schedule) || j->counted - wrong > now;
 	bool ended = !busy && j->clock == MD_JOB_RUNS; /* nodes that come later wait for the next run */
-	bool tells = store_level(rec->orch->s) >= MD_JOB_MISSED_LEVEL;
 	struct passed p = passed_times(rec, c, fresh, &err);
 	bool stuck = p.next == NEVER;
 	bool overlaps = busy && c->overlap != MD_OVERLAP_REPLACE;
@@ -118,9 +117,7 @@ void timed_decide(struct reconcile *rec, const struct md_cron *c, bool busy)
 	wake_at(rec, stuck ? now + NO_ZONE_RETRY : p.next);
 	if (held)
 		wake_at(rec, now + REBOOTING_POLL_NS);
-	if (stuck && !tells)
-		return; /* earlier releases would take a missing next time for one that has come */
-	if (queued && (p.n == 1 || !tells))
+	if (queued && p.n == 1)
 		return; /* the end of the last run, or the poll, leads here again */
 	if (!fresh && !p.n && !ended && stuck == (j->error != NULL))
 		return;
@@ -130,8 +127,7 @@ void timed_decide(struct reconcile *rec, const struct md_cron *c, bool busy)
 	rec->svc = svc;
 	if (ended)
 		e->clock = MD_JOB_RESTS;
-	if (tells)
-		note_missed(e, &p, missed_reason(e, overlaps, held), skips);
+	note_missed(e, &p, missed_reason(e, overlaps, held), skips);
 	free(e->error);
 	e->error = stuck ? xasprintf("the leader cannot compute the next run: %s", err.msg) : NULL;
 	str_set(&e->schedule, schedule);

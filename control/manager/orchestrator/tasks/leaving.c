@@ -7,7 +7,6 @@
 #include "control/model/labels/pod.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/nodes/replace.h"
-#include "control/model/objects/levels.h"
 #include "control/manager/orchestrator/gate/stop.h"
 
 const struct md_task *leaving_task(const struct slot *s)
@@ -116,9 +115,9 @@ bool leaving_holds(struct reconcile *rec, struct slot *s)
 	if (!t || (s->good && task_up(s->good->t)))
 		return false;
 	const struct md_node *n = s->stranded->node;
-	bool may_stay = md_node_expected(n) && task_started(t) && store_level(rec->orch->s) >= MD_REBOOT_LEVEL;
+	bool may_stay = md_node_expected(n) && task_started(t);
 	if (may_stay && t->job_iteration)
-		return n->description.level >= MD_REBOOT_LEVEL;
+		return true;
 	if (!(may_stay ? stays(rec, s) : in_vain(rec, s)))
 		return false;
 

@@ -7,7 +7,6 @@
 #include "control/manager/orchestrator/tasks/restart.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/model/labels/pod.h"
-#include "control/model/objects/levels.h"
 #include "control/manager/orchestrator/gate/stop.h"
 
 /* ---- absent nodes ---- */
@@ -158,7 +157,7 @@ bool lost_keep_history(struct reconcile *rec, struct slot *s, struct view *v)
 	e->status.state = MD_TASK_ORPHANED;
 	e->status.timestamp = e->meta.updated_at = rec->orch->now;
 	str_set(&e->status.message, "node removed");
-	e->status.cause = store_level(rec->orch->s) >= MD_CAUSES_LEVEL ? CAUSE_NODE_REMOVED : CAUSE_NONE;
+	e->status.cause = CAUSE_NODE_REMOVED;
 	str_set(&e->status.err, "outcome unknown: its node was removed, and its restart policy allows no other task");
 	v->t = e;
 	view_force(rec, v, MD_STOP_LOST, MD_TASK_SHUTDOWN);

@@ -5,15 +5,14 @@
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/model/labels/stateful.h"
 #include "control/model/nodes/replace.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/member.h"
 #include "control/model/objects/network.h"
 #include "control/model/volumes/volumes.h"
 #include "control/model/labels/slots.h"
 
-static bool has_members(const struct orch *orch, const struct md_service *svc)
+static bool has_members(const struct md_service *svc)
 {
-	return svc && md_is_stateful(&svc->spec.labels) && store_level(orch->s) >= MD_MEMBERS_LEVEL;
+	return svc && md_is_stateful(&svc->spec.labels);
 }
 
 static const struct md_member *member_of_slot(const struct reconcile *rec, const struct slot *s)
@@ -101,7 +100,7 @@ void member_follow(struct orch *orch, const struct md_task *t)
 
 	const struct md_member *known = store_tx_get(orch->tx, STORE_MEMBER, md_member_id_of(t, id));
 	bool just_deleted = !known && store_get(orch->s, STORE_MEMBER, id);
-	if (just_deleted || !has_members(orch, store_tx_get(orch->tx, STORE_SERVICE, t->service.s)))
+	if (just_deleted || !has_members(store_tx_get(orch->tx, STORE_SERVICE, t->service.s)))
 		return;
 
 	struct md_member *m = known ? edit(orch, known) : create(orch, t);
@@ -132,7 +131,7 @@ static void adopt(struct reconcile *rec, const struct slot *s)
 /* s is NULL if the slot has no task. That lasts for a moment when the node of its only task is removed. */
 static bool is_wanted(const struct reconcile *rec, const struct md_member *m, const struct slot *s)
 {
-	if (!has_members(rec->orch, rec->svc))
+	if (!has_members(rec->svc))
 		return false;
 	if (s && (s->good || s->outdated || s->stranded))
 		return true;
@@ -218,7 +217,7 @@ void members_decide(struct reconcile *rec)
 {
 	struct orch *orch = rec->orch;
 	struct store_list members = store_members_of_service(orch->s, rec->m->id);
-	bool stateful = has_members(orch, rec->svc);
+	bool stateful = has_members(rec->svc);
 	if (!stateful && !members.n)
 		return;
 
@@ -253,7 +252,7 @@ static bool has_started_as(const struct md_task *t, const struct md_member *m)
 
 bool member_in_use(const struct reconcile *rec, const struct slot *s, const struct md_task *next)
 {
-	if (!has_members(rec->orch, rec->svc))
+	if (!has_members(rec->svc))
 		return false;
 
 	const struct md_member *m = member_of_slot(rec, s);

@@ -37,7 +37,7 @@ static void each_mate(struct orch *orch, const struct md_task *t, mate_fn fn, vo
 		for (size_t i = 0; i < l.n; i++) {
 			const struct md_task *m =
 				store_tx_get(orch->tx, STORE_TASK, ((const struct md_meta *)l.v[i])->id);
-			if (m && m->slot == t->slot && md_task_wanted(m) && !md_task_replacement(m) && !*m->move &&
+			if (m && m->slot == t->slot && md_task_wanted(m) && !m->replacement && !*m->move &&
 			    !ID_EMPTY(m->node) && node_keeps_tasks(sched_node(orch->sched, m->node.s)))
 				fn(orch, m, arg);
 		}
@@ -53,7 +53,7 @@ static void take_node(struct orch *orch, const struct md_task *mate, void *arg)
 static void set_moving(struct orch *orch, const struct md_task *mate, void *arg)
 {
 	(void)arg;
-	md_task_set_replacement(orch_edit_task(orch, mate->meta.id), MD_REPLACEMENT_MOVE, store_level(orch->s));
+	orch_edit_task(orch, mate->meta.id)->replacement = MD_REPLACEMENT_MOVE;
 	orch_dirty(orch, mate->service.s);
 }
 
@@ -116,9 +116,6 @@ void pod_add_needs(struct md_task *sum, const struct md_service *s)
 	for (size_t i = 0; s->spec.endpoint && i < s->spec.endpoint->ports.n; i++)
 		if (s->spec.endpoint->ports.v[i].mode == MD_PUBLISH_HOST)
 			sch_copy(&md_port_schema, LIST_ADD(&sum->endpoint.ports), &s->spec.endpoint->ports.v[i]);
-	for (size_t i = 0; i < s->spec.labels.n; i++)
-		if (label_level(s->spec.labels.v[i].key))
-			smap_set(&sum->service_labels, s->spec.labels.v[i].key, s->spec.labels.v[i].value);
 }
 
 struct md_task *pod_whole(struct orch *orch, const struct md_task *t)
@@ -211,7 +208,7 @@ static bool runs_in(struct orch *orch, const struct md_service *s, const struct 
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
 		const struct md_node *n = sched_node(orch->sched, t->node.s);
-		bool leaves = md_task_replacement(t) || (n && n->description.leaving);
+		bool leaves = t->replacement || (n && n->description.leaving);
 		if (t->slot == slot->num && (t->slot || streq(t->node.s, slot->node)) && md_task_wanted(t) && !leaves &&
 		    t->status.state == MD_TASK_RUNNING)
 			return true;

@@ -90,12 +90,6 @@ int orch_run(struct store_tx *tx, enum wire_run_op op, const char *node, const s
 		return op == WIRE_RUN_REMOVE ? 0 : mesh_fail(err, MESH_E_NOT_FOUND, "the container was removed");
 	struct md_task *e;
 	switch (op) {
-	case WIRE_RUN_START:
-		if (t->desired_state > MD_TASK_RUNNING || md_task_ended(t))
-			return mesh_fail(err, MESH_E_CONFLICT, "the container has ended");
-		e = store_tx_edit(tx, STORE_TASK, want->meta.id);
-		e->desired_state = MD_TASK_RUNNING;
-		return 0;
 	case WIRE_RUN_RENAME:
 		if (!want->spec.attachment || !want->spec.attachment->name)
 			return mesh_fail(err, MESH_E_PROTOCOL, "a new name that is none");

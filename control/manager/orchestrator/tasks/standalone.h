@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: tasks without a service, which only their node may change: the address leases of standalone containers, and whole
- * containers of nodes with an earlier release.
+ * Role: tasks without a service, which only their node may change: the address leases of standalone containers, and the
+ * whole containers that earlier releases have stored, until their nodes remove them.
  */
 #pragma once
 

@@ -9,7 +9,6 @@
 #include "control/manager/orchestrator/tasks/pods.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
-#include "control/model/objects/levels.h"
 
 #define AWAITED_OTHER_S 15 /* another command may be another kind of program */
 
@@ -45,8 +44,7 @@ void orch_note_listeners(struct orch *orch, const struct md_task *t)
 /* NULL: t awaits no port. A pod's tasks share their ports, and those of a task that starts after this one cannot come. */
 static const struct listened *earlier_listeners(struct orch *orch, const struct md_task *t)
 {
-	if (t->job_iteration || store_level(orch->s) < MD_LISTENS_LEVEL ||
-	    (md_pod_name(&t->service_labels) && pod_has_followers(orch, t)))
+	if (t->job_iteration || (md_pod_name(&t->service_labels) && pod_has_followers(orch, t)))
 		return NULL;
 	return &orch_service(orch, t->service.s)->listened;
 }

@@ -13,11 +13,11 @@ static int check(const struct md_service *svc, const struct md_task *t, const st
 	if (t->job_iteration)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "%s is a job, which runs again as a whole: meshctl service restart %s", name, name);
-	if (md_task_replacement(t) && task_up(t))
+	if (t->replacement && task_up(t))
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "task %s already waits for its successor: see meshctl service ps %s", t->meta.id,
 		                 name);
-	if (t->spec_version.index != svc->spec_version.index && !md_task_replacement(t))
+	if (t->spec_version.index != svc->spec_version.index && !t->replacement)
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "task %s has an earlier spec of %s, which no new task gets: end the update first, "
 		                 "or take it back with meshctl service rollback %s",
@@ -38,9 +38,9 @@ int orch_replace_task(struct store_tx *tx, const struct md_task *t, struct mesh_
 	if (rc)
 		return rc;
 
-	if (task_started(t) && !md_task_replacement(t)) {
-		md_task_set_replacement(store_tx_edit(tx, STORE_TASK, t->meta.id), MD_REPLACEMENT_RESTART,
-		                        store_level(store_tx_base(tx)));
+	if (task_started(t) && !t->replacement) {
+		struct md_task *e = store_tx_edit(tx, STORE_TASK, t->meta.id);
+		e->replacement = MD_REPLACEMENT_RESTART;
 		return 0;
 	}
 

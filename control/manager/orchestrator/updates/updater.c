@@ -11,7 +11,6 @@
 #include "control/manager/orchestrator/updates/readiness.h"
 #include "control/model/labels/stateful.h"
 #include "control/model/stacks/history.h"
-#include "control/model/objects/levels.h"
 
 #define UNREACHED_NS (30 * NS_PER_SEC) /* or what the service allows for a start, if that is longer */
 #define ENDED "failure or early termination of task %s"
@@ -68,17 +67,11 @@ static int64_t monitor_of(const struct md_update_config *c)
 
 /* ---- failures ---- */
 
-static void note_failed_task(const struct reconcile *rec, struct md_update_status *u, const char *task)
-{
-	if (store_level(rec->orch->s) >= MD_MEMBERS_LEVEL)
-		mesh_id_set(u->failed_task.s, task);
-}
-
 static void pause_update(struct reconcile *rec, const char *task, const char *cause)
 {
 	CLEAN_FREE char *text = xasprintf("%s paused due to %s", rec->rolling_back ? "rollback" : "update", cause);
 	int state = rec->rolling_back ? MD_UPDATE_ROLLBACK_PAUSED : MD_UPDATE_PAUSED;
-	note_failed_task(rec, edit_status(rec, state, text), task);
+	mesh_id_set(edit_status(rec, state, text)->failed_task.s, task);
 	rec->m->paused_version = rec->svc->spec_version.index;
 	rec->updating = false;
 	rec->paused = true;
@@ -88,11 +81,11 @@ static void roll_back(struct reconcile *rec, const char *task, const char *cause
 {
 	CLEAN_FREE char *text = xasprintf("update rolled back due to %s", cause);
 	struct md_update_status *u = edit_status(rec, MD_UPDATE_ROLLBACK_STARTED, text);
-	note_failed_task(rec, u, task);
+	mesh_id_set(u->failed_task.s, task);
 	u->started_at = rec->orch->now;
 	u->completed_at = 0;
 	struct md_service *s = orch_edit_service(rec->orch, rec->svc->meta.id);
-	md_history_keep(s, s->previous_spec, store_level(rec->orch->s), rec->orch->now);
+	md_history_keep(s, s->previous_spec, rec->orch->now);
 	struct md_service_spec *before = TAKE(s->previous_spec);
 	sch_clear(&md_service_spec_schema, &s->spec);
 	s->spec = *before;
@@ -417,7 +410,7 @@ static const struct md_task *serving_predecessor(const struct slot *s)
 		return s->outdated->t;
 
 	const struct md_task *t = s->moving ? s->stranded->t : NULL;
-	return t && md_task_replacement(t) == MD_REPLACEMENT_RESTART && task_up(t) ? t : NULL;
+	return t && t->replacement == MD_REPLACEMENT_RESTART && task_up(t) ? t : NULL;
 }
 
 static enum slot_phase phase_of(struct reconcile *rec, struct slot *s, bool starts_first)

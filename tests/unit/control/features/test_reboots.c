@@ -5,7 +5,6 @@
 #include "control/features/reboots/steps.h"
 #include "control/features/reboots/window.h"
 #include "control/model/labels/cron.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "control/model/volumes/backup.h"
 #include "tests/support/turn_world.h"
@@ -31,10 +30,8 @@ static void begin(struct world *w)
 	opened_at = 0;
 	ordered[0] = 0;
 	three_nodes(w);
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = MD_REBOOT_LEVEL);
 	for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-		EDIT_NODE(w, names[i],
-		          (n->description.level = MD_REBOOT_LEVEL, str_set(&n->description.boot, "first")));
+		EDIT_NODE(w, names[i], str_set(&n->description.boot, "first"));
 	manages(w, "n0");
 }
 
@@ -245,8 +242,6 @@ static void what_could_not_come_back_is_refused(void **state)
 	world_close(&w);
 
 	begin(&w);
-	EDIT_NODE(&w, "n2", n->description.level = MD_REBOOT_LEVEL - 1);
-	assert_int_equal(request(&w, "n2", true), MESH_E_CONFLICT);
 	says.refusal = (char[]){ "no systemd" };
 	assert_int_equal(request(&w, "n1", false), 0);
 	lead(&w);
@@ -326,11 +321,6 @@ static void begin_with_members(struct world *w)
 {
 	begin(w);
 	program = (struct program){ 0 };
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = MD_MEMBERS_LEVEL);
-	for (int i = 0; i < 3; i++) {
-		CLEAN_FREE char *name = xasprintf("n%d", i);
-		EDIT_NODE(w, name, n->description.level = MD_MEMBERS_LEVEL);
-	}
 	world_add_service(w, "db", 3, database);
 }
 
@@ -386,8 +376,7 @@ static void the_node_of_a_primary_goes_last(void **state)
 static void begin_with_window(struct world *w)
 {
 	begin(w);
-	EDIT_CLUSTER(w,
-	             (c->level = MD_NOTICES_LEVEL, smap_set(&c->spec.labels, MD_LABEL_REBOOT_WINDOW, "02:00-05:00")));
+	EDIT_CLUSTER(w, smap_set(&c->spec.labels, MD_LABEL_REBOOT_WINDOW, "02:00-05:00"));
 }
 
 static void opens(struct world *w)
@@ -527,7 +516,6 @@ static void a_window_renews_libraries_once(void **state)
 	struct world w;
 	(void)state;
 	begin(&w);
-	EDIT_CLUSTER(&w, c->level = MD_NOTICES_LEVEL);
 	EDIT_NODE(&w, "n1",
 	          (strs_add(&n->description.replaced, "libssl.so.3 in haproxy"), n->description.replaced_at = w.now));
 	assert_warns(&w, NULL);

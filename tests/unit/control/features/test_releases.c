@@ -2,6 +2,7 @@
 /* Releases from their request to their end, with simulated nodes in virtual time. */
 #include "control/features/releases/states.h"
 #include "control/manager/store/needed_images.h"
+#include "tests/support/migrated.h"
 #include "tests/support/release_world.h"
 #include "tests/support/test.h"
 
@@ -81,7 +82,7 @@ static void run(int seconds)
 static int open_world(void **state)
 {
 	(void)state;
-	world_with_releases(&w, 7);
+	world_open(&w, 7);
 	return 0;
 }
 
@@ -502,9 +503,21 @@ static void a_state_that_was_found_scaled_is_no_way_back(void **state)
 	deploy_version(1, 0);
 	const struct schema *step = md_release_schema.fields[md_json_field(&md_release_schema, "Services")].sub;
 	WORLD_EDIT(&w, STORE_RELEASE, release_find(w.s, "s", 2)->meta.id, struct md_release, r,
-	           sch_list_clear(step, &r->steps));
+	           (sch_list_clear(step, &r->steps), str_set(&r->message, "as found after changes without a release")));
 	deploy_version(2, 2);
+	assert_int_equal(migrate_all(w.s, w.now), 1);
 	assert_way_back("v1*2");
+}
+
+static void a_version_that_was_found_stays_a_way_back(void **state)
+{
+	(void)state;
+	deploy_version(1, 2);
+	by_hand(UPDATE, "s_web", "v5", -1);
+	run(60);
+	deploy_version(2, 2);
+	assert_int_equal(migrate_all(w.s, w.now), 0);
+	assert_way_back("v5*2");
 }
 
 static void a_rollback_does_not_switch_off_what_was_off_for_a_deploy(void **state)
@@ -782,6 +795,7 @@ int main(void)
 		TEST(a_version_that_is_left_by_hand_is_left_with_all_its_replica_counts),
 		TEST(old_code_does_not_stand_in_for_forgotten_replica_counts),
 		TEST(a_state_that_was_found_scaled_is_no_way_back),
+		TEST(a_version_that_was_found_stays_a_way_back),
 		TEST(undoing_a_deploy_of_a_job_leaves_the_code),
 		TEST(a_later_intent_ends_the_attempts_of_a_job),
 		TEST(a_later_intent_lets_a_job_end_and_starts_nothing_after_it),

@@ -6,7 +6,6 @@
 #include "control/manager/dispatcher/world.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/labels.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 
 extern const struct feature bandwidth_feature, near_feature;
@@ -41,22 +40,6 @@ static void values_are_read_whole(void **state)
 		assert_int_equal(parsed(MD_LABEL_NEAR, nears[i]), 0);
 }
 
-static void set_level(struct world *w, unsigned level)
-{
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = level);
-}
-
-/* n2 is of an earlier release. */
-static void mixed_nodes(struct world *w)
-{
-	three_nodes(w);
-	set_level(w, MD_NETWORKING_LEVEL);
-	WORLD_EDIT(w, STORE_NODE, world_node(w, "n1")->meta.id, struct md_node, n,
-	           n->description.level = MD_NETWORKING_LEVEL);
-	WORLD_EDIT(w, STORE_NODE, world_node(w, "n2")->meta.id, struct md_node, n,
-	           n->description.level = MD_NETWORKING_LEVEL - 1);
-}
-
 static void limited(struct md_service_spec *s)
 {
 	smap_set(&s->labels, MD_LABEL_BANDWIDTH_IN, "1mbit");
@@ -67,9 +50,8 @@ static void near(struct md_service_spec *s)
 	smap_set(&s->labels, MD_LABEL_NEAR, "node,node.labels.zone");
 }
 
-/* words: of the refusal, or else of the first warning. */
-static void expect(const struct world *w, const struct feature *f, const char *network, const struct md_service *old,
-                   const char *words)
+/* words: of the refusal, or "admitted". */
+static void expect(const struct world *w, const struct feature *f, const char *network, const char *words)
 {
 	SCH_LOCAL(md_service_spec, s);
 	CLEAN_STRS struct str_list warnings = { 0 };
@@ -79,27 +61,19 @@ static void expect(const struct world *w, const struct feature *f, const char *n
 	near(&s);
 	if (network)
 		LIST_ADD(&s.task.networks)->target = xstrdup(network);
-	const char *got = f->admit_service(&a, &s, old, &err) ? err.msg : warnings.n ? warnings.v[0] : "admitted";
+	const char *got = f->admit_service(&a, &s, NULL, &err) ? err.msg : "admitted";
+	assert_int_equal(warnings.n, 0);
 	if (!strstr(got, words))
 		fail_msg("'%s' lacks '%s'", got, words);
 }
 
-static void no_task_runs_without_its_limit(void **state)
+static void a_limit_needs_interfaces_of_the_task(void **state)
 {
 	struct world w;
 	(void)state;
-	mixed_nodes(&w);
-	world_add_service(&w, "slow", 6, limited);
-	world_run(&w);
-	assert_true(on_node(&w, "n1") >= 3);
-	assert_int_equal(on_node(&w, "n2"), 0);
-	world_add_service(&w, "web", 6, NULL);
-	world_run(&w);
-	expect(&w, &bandwidth_feature, NULL, world_service(&w, "web"), "whose meshd has no such limits");
-	expect(&w, &bandwidth_feature, NULL, NULL, "admitted");
-	expect(&w, &bandwidth_feature, "host", NULL, "no interfaces of its own");
-	set_level(&w, MD_NETWORKING_LEVEL - 1);
-	expect(&w, &bandwidth_feature, NULL, NULL, "not all managers run yet");
+	three_nodes(&w);
+	expect(&w, &bandwidth_feature, NULL, "admitted");
+	expect(&w, &bandwidth_feature, "host", "no interfaces of its own");
 	world_close(&w);
 }
 
@@ -107,14 +81,12 @@ static void near_needs_a_virtual_ip(void **state)
 {
 	struct world w;
 	(void)state;
-	mixed_nodes(&w);
-	expect(&w, &near_feature, NULL, NULL, "needs a virtual IP");
-	expect(&w, &near_feature, "host", NULL, "needs a virtual IP");
+	three_nodes(&w);
+	expect(&w, &near_feature, NULL, "needs a virtual IP");
+	expect(&w, &near_feature, "host", "needs a virtual IP");
 	assert_int_equal(store_count(w.s, STORE_NETWORK), 1);
 	STORE_EACH(w.s, STORE_NETWORK, struct md_network, n)
-		expect(&w, &near_feature, n->meta.id, NULL, "node n2 runs a version without mesh.near");
-	set_level(&w, MD_NETWORKING_LEVEL - 1);
-	expect(&w, &near_feature, NULL, NULL, "not all managers run yet");
+		expect(&w, &near_feature, n->meta.id, "admitted");
 	world_close(&w);
 }
 
@@ -123,7 +95,7 @@ static void nodes_learn_only_the_labels_that_services_name(void **state)
 	struct world w;
 	SCH_LOCAL(dp_node, o);
 	(void)state;
-	mixed_nodes(&w);
+	three_nodes(&w);
 	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n1")->meta.id, struct md_node, n,
 	           smap_set(&n->spec.labels, "zone", "east"));
 	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n1")->meta.id, struct md_node, n,
@@ -142,7 +114,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(values_are_read_whole),
-		cmocka_unit_test(no_task_runs_without_its_limit),
+		cmocka_unit_test(a_limit_needs_interfaces_of_the_task),
 		cmocka_unit_test(near_needs_a_virtual_ip),
 		cmocka_unit_test(nodes_learn_only_the_labels_that_services_name),
 	};

@@ -7,7 +7,6 @@
 #include "control/manager/admission/checks.h"
 #include "control/model/labels/egress.h"
 #include "control/model/labels/publish.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "control/model/volumes/backup.h"
 #include "dataplane/state/egress.h"
@@ -27,23 +26,22 @@ static struct str_list warnings;
 		world_settle(&w);                                                                                      \
 	} while (0)
 
-static void add_node(const char *name, const char *addr, unsigned level)
+static void add_node(const char *name, const char *addr)
 {
 	world_add_node(&w, name);
-	EDIT_NODE(name, (n->description.level = level, strs_add(&n->description.host_addrs, addr)));
+	EDIT_NODE(name, strs_add(&n->description.host_addrs, addr));
 }
 
-/* n0 runs an earlier release, and far is on another link. */
+/* The first node has never connected, and far is on another link. */
 static int open_world(void **state)
 {
 	(void)state;
 	world_open(&w, 1);
-	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = MD_ADDRESS_LEVEL);
-	EDIT_NODE("n0", strs_add(&n->description.host_addrs, "192.0.2.10/24"));
-	add_node("n1", "192.0.2.11/24", MD_ADDRESS_LEVEL);
-	add_node("n2", "192.0.2.12/24", MD_ADDRESS_LEVEL);
-	add_node("n3", "192.0.2.13/24", MD_ADDRESS_LEVEL);
-	add_node("far", "2001:db8::14/64", MD_ADDRESS_LEVEL);
+	EDIT_NODE("n0", (free(TAKE(n->description.hostname)), n->status.state = MD_NODE_UNKNOWN));
+	add_node("n1", "192.0.2.11/24");
+	add_node("n2", "192.0.2.12/24");
+	add_node("n3", "192.0.2.13/24");
+	add_node("far", "2001:db8::14/64");
 	return 0;
 }
 
@@ -215,19 +213,12 @@ static void test_what_cannot_be_an_address_is_refused(void **state)
 	}
 }
 
-static void test_managers_of_an_earlier_release_get_none(void **state)
-{
-	(void)state;
-	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = 7);
-	assert_int_equal(create(VIP), MESH_E_UNSUPPORTED);
-}
-
 static void test_a_new_one_is_checked_by_the_nodes_of_its_link(void **state)
 {
 	(void)state;
 	assert_int_equal(create(VIP), 0);
 	assert_string_equal(picture(VIP), "n1 n2 n3, held by , turn 0");
-	assert_has(warnings.v[0], "1 of the nodes cannot hold it");
+	assert_int_equal(warnings.n, 0);
 	assert_true(move("n2") < 0);
 	report("n1", DP_ADDRESS_STANDBY);
 	report("n2", DP_ADDRESS_CHECKING);
@@ -306,8 +297,8 @@ static void test_a_move_ends_when_the_target_holds_it_or_fails_to(void **state)
 	assert_int_equal(move("n1"), 0);
 	assert_true(move("far") < 0);
 	assert_has(err.msg, "is not on its link");
-	assert_true(move("n0") < 0);
-	assert_has(err.msg, "runs a version without");
+	assert_true(move("far") < 0);
+	assert_has(err.msg, "is not on its link");
 	assert_int_equal(move("n3"), 0);
 	assert_string_equal(picture(VIP), "n3 n1 n2, held by n1, turn 1 to n3");
 	report("n1", DP_ADDRESS_PASSING);
@@ -357,31 +348,18 @@ static void test_a_drain_spreads_addresses_and_leaves_none_without_a_node(void *
 	assert_string_equal(picture(VIP), "n1, held by n2, turn 3 to n1");
 }
 
-static void test_clients_leave_a_node_whose_proxy_stays_broken(void **state)
+static void test_a_node_whose_proxy_is_broken_comes_last(void **state)
 {
 	(void)state;
 	create_held(VIP);
 	create_routed("198.51.100.50");
-	EDIT_NODE("n1", str_set(&n->description.proxy_problem, "late"));
-	pass(ADDRESS_PROXY_NS - 1);
-	EDIT_NODE("n1", str_set(&n->description.proxy_problem, NULL));
-	pass(ADDRESS_PROXY_NS);
-	assert_string_equal(picture(VIP), "n1 n2 n3, held by n1, turn 0");
-	assert_int_equal(get("198.51.100.50")->nodes.n, 4);
+	EDIT_NODE("n2", str_set(&n->description.proxy_problem, "port 80 is taken"));
+	assert_string_equal(picture(VIP), "n1 n3 n2, held by n1, turn 0");
 
+	/* A node gives way by itself, so the leader orders no move. */
 	EDIT_NODE("n1", str_set(&n->description.proxy_problem, "haproxy is not installed"));
-	EDIT_NODE("n3", str_set(&n->description.proxy_problem, "port 80 is taken"));
-	pass(ADDRESS_PROXY_NS);
-	assert_string_equal(picture(VIP), "n2 n3 n1, held by n1, turn 1 to n2");
-	assert_string_equal(get(VIP)->reason, "n1 has a problem with its proxy");
-	assert_string_equal(picture("198.51.100.50"), "n2 far, held by , turn 0");
-
-	report("n2", DP_ADDRESS_HELD);
-	EDIT_NODE("n2", str_set(&n->description.proxy_problem, "haproxy is not installed"));
-	EDIT_NODE("n1", set_status(n, get(VIP), DP_ADDRESS_STANDBY));
-	pass(ADDRESS_PROXY_NS);
-	assert_string_equal(picture(VIP), "n2 n3 n1, held by n2, turn 1"); /* no node is better */
-	EDIT_NODE("far", str_set(&n->description.proxy_problem, "haproxy is not installed"));
+	pass(60 * NS_PER_SEC);
+	assert_true(ID_EMPTY(get(VIP)->target));
 	assert_int_equal(get("198.51.100.50")->nodes.n, 4);
 }
 
@@ -390,7 +368,7 @@ static void test_the_list_of_nodes_is_bounded_and_prefers_those_that_run(void **
 	(void)state;
 	for (int i = 0; i < ADDRESS_NODES_MAX; i++) {
 		CLEAN_FREE char *name = xasprintf("m%d", i), *addr = xasprintf("192.0.2.%d/24", 100 + i);
-		add_node(name, addr, MD_ADDRESS_LEVEL);
+		add_node(name, addr);
 	}
 	create_routed(VIP);
 	EDIT_NODE("n2", n->status.state = MD_NODE_DOWN);
@@ -454,17 +432,8 @@ static void test_doctor_names_other_machines_and_a_failing_program(void **state)
 	assert_finding("no token");
 	EDIT_NODE("n1", n->description.addresses.v[0].detail = xstrdup("02:00:00:00:00:77"));
 	assert_finding("another machine (02:00:00:00:00:77) answers for " VIP);
-	EDIT_NODE("n0", strs_add(&n->description.host_addrs, VIP "/24"));
-	assert_finding("n0 has " VIP " as an address of its own");
-}
-
-/* n1 stays at a level without mesh.egress. */
-static void upgrade(void)
-{
-	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c,
-	           c->level = MD_NETWORKING_LEVEL);
-	EDIT_NODE("n2", n->description.level = MD_NETWORKING_LEVEL);
-	EDIT_NODE("n3", n->description.level = MD_NETWORKING_LEVEL);
+	EDIT_NODE("n1", strs_add(&n->description.host_addrs, VIP "/24"));
+	assert_finding("n1 has " VIP " as an address of its own");
 }
 
 static void from_vip(struct md_service_spec *s)
@@ -472,19 +441,17 @@ static void from_vip(struct md_service_spec *s)
 	smap_set(&s->labels, "mesh.egress", VIP);
 }
 
-static void test_senders_keep_their_ports_and_avoid_older_nodes(void **state)
+static void test_senders_keep_their_ports(void **state)
 {
 	(void)state;
 	create_held(VIP);
-	upgrade();
 	world_add_service(&w, "web", 5, NULL);
 	world_run(&w);
 	world_update(&w, "web", from_vip);
 	world_run_for(&w, 60 * NS_PER_SEC);
 	STORE_EACH(w.s, STORE_TASK, struct md_task, t)
 		assert_true(md_task_ended(t) || egress_sends(t));
-	assert_int_equal(get(VIP)->senders.n, 2);
-	assert_false(strs_has(&get(VIP)->nodes, world_node(&w, "n1")->meta.id));
+	assert_int_equal(get(VIP)->senders.n, 4);
 	CLEAN_FREE char *first = xstrdup(store_node_name(w.s, get(VIP)->senders.v[0]));
 	CLEAN_FREE char *second = xstrdup(get(VIP)->senders.v[1]);
 	world_new_leader(&w);
@@ -517,8 +484,6 @@ static void test_a_way_out_that_could_leak_is_refused(void **state)
 	static const char *const bad[] = { "", "::", "n1", VIP ",", VIP "/24", VIP ",192.0.2.51" };
 	(void)state;
 	create_held(VIP);
-	assert_has(admit(VIP, NULL), "not all managers");
-	upgrade();
 	assert_has(admit(VIP, NULL), "admitted");
 	assert_has(admit(VIP, "host"), "use an overlay");
 	assert_has(admit(VIP ", 2001:DB8::50", NULL), "2001:db8::50 is no address of the cluster");
@@ -589,7 +554,6 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		IN_WORLD(test_what_cannot_be_an_address_is_refused),
-		IN_WORLD(test_managers_of_an_earlier_release_get_none),
 		IN_WORLD(test_a_new_one_is_checked_by_the_nodes_of_its_link),
 		IN_WORLD(test_a_drill_misses_no_address),
 		IN_WORLD(test_one_that_nobody_checks_goes),
@@ -597,12 +561,12 @@ int main(void)
 		IN_WORLD(test_a_move_ends_when_the_target_holds_it_or_fails_to),
 		IN_WORLD(test_a_move_after_a_restore_has_a_turn_that_no_node_has_seen),
 		IN_WORLD(test_a_drain_spreads_addresses_and_leaves_none_without_a_node),
-		IN_WORLD(test_clients_leave_a_node_whose_proxy_stays_broken),
+		IN_WORLD(test_a_node_whose_proxy_is_broken_comes_last),
 		IN_WORLD(test_clients_of_an_encrypted_service_leave_a_node_that_cannot_encrypt),
 		IN_WORLD(test_the_list_of_nodes_is_bounded_and_prefers_those_that_run),
 		IN_WORLD(test_networks_keep_clear_of_a_routed_one),
 		IN_WORLD(test_one_that_a_service_names_is_removed_only_by_force),
-		IN_WORLD(test_senders_keep_their_ports_and_avoid_older_nodes),
+		IN_WORLD(test_senders_keep_their_ports),
 		IN_WORLD(test_a_way_out_that_could_leak_is_refused),
 		IN_WORLD(test_doctor_names_other_machines_and_a_failing_program),
 	};

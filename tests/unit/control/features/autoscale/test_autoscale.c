@@ -152,7 +152,7 @@ struct run {
 	uint64_t asks;          /* new connections a second that clients would make */
 	uint64_t takes;         /* and that one task can take; 0: any number */
 	uint64_t work;          /* CPU that the clients need, thousandths */
-	bool arrivals;          /* nodes count them */
+	bool keeps;             /* the clients keep their connections; otherwise new tasks get work at once */
 	uint64_t arrived;       /* new connections in this second */
 	bool asked;             /* the clients use their connections */
 	int withheld;           /* what the last choice that said something has said */
@@ -179,6 +179,13 @@ static bool runs(const struct run *r, int i)
 	return r->started[i] >= 0 && r->s - r->started[i] >= r->boot;
 }
 
+static void choose(struct run *r, struct autoscale_choice *out)
+{
+	struct autoscale_now in = r->in;
+	in.want.balanced |= !r->keeps;
+	autoscale_choose(&in, &r->m, out);
+}
+
 /* What each node sees of the clients, who are spread evenly over the tasks that run. */
 static void measure(struct run *r)
 {
@@ -201,7 +208,6 @@ static void measure(struct run *r)
 			l.cpu = l.tasks * (cpu > whole ? whole : cpu);
 			l.connect_ns = r->untimed ? 0 : most && each > most ? 50 * NS_PER_MS : NS_PER_MS;
 		}
-		l.arrivals = r->arrivals;
 		l.arrived = n ? 0 : r->arrived;
 		l.asked = r->asked;
 		r->loads[n] = (struct autoscale_load){ r->s * NS_PER_SEC, l };
@@ -238,7 +244,7 @@ static void second(struct run *r)
 	r->in.now = r->s * NS_PER_SEC;
 	r->in.loads = r->loads;
 	r->in.n = NODES;
-	autoscale_choose(&r->in, &r->m, &c);
+	choose(r, &c);
 	decided(r, &c);
 }
 
@@ -397,7 +403,7 @@ static void serve(struct run *r, struct crowd *c)
 	r->in.now = r->s * NS_PER_SEC;
 	r->in.loads = r->loads;
 	r->in.n = NODES;
-	autoscale_choose(&r->in, &r->m, &now);
+	choose(r, &now);
 	decided(r, &now);
 }
 
@@ -596,7 +602,7 @@ static void a_hand_sets_a_floor(void **state)
 /* So many connections come in one second, and stay. */
 static void come(struct run *r, uint64_t n)
 {
-	r->arrivals = true;
+	r->keeps = true;
 	r->clients += n;
 	r->arrived = n;
 	second(r);
@@ -645,7 +651,7 @@ static void connections_that_keep_coming_bring_tasks(void **state)
 	struct run r;
 	(void)state;
 	begin(&r, 1, POOL); /* many: as soon as ever */
-	r.arrivals = true;
+	r.keeps = true;
 	r.clients = 16;
 	r.arrived = 16;
 	pass(&r, 3);

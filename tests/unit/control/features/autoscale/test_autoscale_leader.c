@@ -39,7 +39,6 @@ static void report(struct world *w, uint64_t each)
 				md_task_wanted(t) && t->status.state == MD_TASK_RUNNING && streq(t->node.s, n->meta.id);
 		}
 		l.open = each * l.tasks;
-		l.arrivals = store_level(w->s) >= SCALE_WITHHELD_LEVEL;
 		*LIST_ADD(&all.services) = l;
 		int64_t at = autoscaler_report(w->b, n->meta.id, &all, w->now);
 		w->wake = at < w->wake ? at : w->wake;
@@ -47,14 +46,19 @@ static void report(struct world *w, uint64_t each)
 	}
 }
 
+static void balanced(struct md_service_spec *s)
+{
+	autoscaled(s);
+	smap_set(&s->labels, "mesh.autoscale.balanced", "true");
+}
+
 static void the_leader_scales(void **state)
 {
 	struct world w;
 	(void)state;
 	world_open(&w, 1);
-	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = SCALE_LEVEL);
 	(void)world_add_node(&w, "n1");
-	(void)world_add_service(&w, "web", 2, autoscaled);
+	(void)world_add_service(&w, "web", 2, balanced);
 	world_run(&w);
 	assert_int_equal(world_running(&w, "web", NULL), 2);
 	for (int i = 0; i < 5; i++, world_run_for(&w, NS_PER_SEC))
@@ -102,8 +106,6 @@ static void the_leader_withholds_tasks_until_requests_are_balanced(void **state)
 	struct world w;
 	(void)state;
 	world_open(&w, 1);
-	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c,
-	           c->level = SCALE_WITHHELD_LEVEL);
 	(void)world_add_node(&w, "n1");
 	(void)world_add_node(&w, "n2");
 	(void)world_add_service(&w, "web", 1, named);
@@ -143,7 +145,6 @@ static void many_nodes_are_no_storm(void **state)
 	size_t steps = 0;
 	(void)state;
 	world_open(&w, 1);
-	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = SCALE_LEVEL);
 	for (int i = 1; i < 1000; i++) {
 		char name[16];
 		snprintf(name, sizeof(name), "n%d", i);

@@ -91,7 +91,6 @@ static void the_leader_wakes_it_in_one_step(void **state)
 	struct str_list called = { 0 };
 	(void)state;
 	world_open(&w, 1);
-	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = SCALE_LEVEL);
 	(void)world_add_service(&w, "web", 1, sleepy);
 	world_run(&w);
 	assert_int_equal(world_running(&w, "web", NULL), 1);
@@ -231,7 +230,6 @@ static int open_world(void **state)
 {
 	struct world *w = *state = XNEW(struct world);
 	world_open(w, 1);
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = store_level_known);
 	return 0;
 }
 

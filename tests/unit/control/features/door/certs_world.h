@@ -16,7 +16,6 @@
 #include "control/features/door/x509/authority.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/cluster.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/secret.h"
 #include "control/model/objects/service.h"
 #include "control/why/why.h"
@@ -84,7 +83,7 @@ static int setup(void **state)
 		.rng = &w.rng, .public_acme = true, .orders = &w.orders, .has_routes = has_routes
 	};
 	struct store_tx *tx = begin();
-	((struct md_cluster *)create(tx, STORE_CLUSTER))->level = MD_RELEASES_LEVEL;
+	((struct md_cluster *)create(tx, STORE_CLUSTER))->level = store_level_known;
 	commit_tx(w.s, tx);
 	store_watch(w.s, on_store, NULL);
 	return authority_make("other", w.now, &w.other_authority, NULL);

@@ -16,7 +16,7 @@
 
 static struct world w;
 static struct disp *disp;
-static struct door_state door; /* of node n1; n2 runs the release before */
+static struct door_state door; /* of node n1 */
 static struct wire_assign pending;
 static size_t door_changes; /* that n1 has been sent */
 static struct mesh_err err;
@@ -24,9 +24,8 @@ static struct str_list warnings;
 
 /* ---- the cluster ---- */
 
-static void connect_node(const char *name, unsigned level)
+static void connect_node(const char *name)
 {
-	WORLD_EDIT(&w, STORE_NODE, world_node(&w, name)->meta.id, struct md_node, n, n->description.level = level);
 	disp_connect(disp, world_node(&w, name)->meta.id, "172.31.0.9", &world_node(&w, name)->description, w.now);
 }
 
@@ -37,8 +36,8 @@ static void new_dispatcher(void)
 	disp = disp_new(w.s, &config, w.now);
 	while (!disp_learn(disp, 100))
 		;
-	connect_node("n1", MD_DOOR_LEVEL);
-	connect_node("n2", MD_DOOR_LEVEL - 1);
+	connect_node("n1");
+	connect_node("n2");
 }
 
 static void receive(const struct wire_assign *part)
@@ -69,8 +68,6 @@ static void deliver(void)
 	while (disp_next(disp, &to, &a)) {
 		if (streq(to.s, world_node(&w, "n1")->meta.id))
 			receive(&a);
-		else
-			assert_int_equal(a.door.changes.n, 0);
 		sch_clear(&wire_assign_schema, &a);
 	}
 }
@@ -81,16 +78,10 @@ static void run(void)
 	deliver();
 }
 
-static void set_level(unsigned level)
-{
-	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = level);
-}
-
 static int setup(void **state)
 {
 	(void)state;
 	three_nodes(&w);
-	set_level(MD_DOOR_LEVEL);
 	new_dispatcher();
 	return 0;
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The leader's decisions about certificates. */
+#include "tests/support/migrated.h"
 #include "tests/unit/control/features/door/certs_world.h"
 
 /* ---- the cluster's authority ---- */
@@ -578,19 +579,27 @@ static void test_the_settings_of_dns_are_checked(void **state)
 	assert_int_equal(certs_check_removal(w.s, store_by_name(w.s, STORE_SECRET, "good"), &w.err), MESH_E_IN_USE);
 }
 
-static void test_nothing_is_stored_that_an_older_manager_would_lose(void **state)
+static void test_a_certificate_that_was_stored_without_names_gets_them(void **state)
 {
 	(void)state;
-	struct store_tx *tx = begin();
-	((struct md_cluster *)store_tx_edit(tx, STORE_CLUSTER, store_cluster(w.s)->meta.id))->level =
-		MD_CERTIFICATES_LEVEL;
-	commit_tx(w.s, tx);
 	add_secret("tls", foreign(WILDCARD, 0, DAY));
 	set_label("all", MD_LABEL_HTTP_CERTIFICATE, "tls");
 	route("all", WILDCARD);
+	assert_int_equal(migrate_all(w.s, w.now), 0);
+
+	struct store_tx *tx = begin();
+	STORE_EACH(w.s, STORE_SECRET, struct md_secret, s) {
+		struct md_secret *old = store_tx_edit(tx, STORE_SECRET, s->meta.id);
+		if (old->certificate)
+			strs_clear(&old->certificate->names);
+	}
+	commit_tx(w.s, tx);
+	assert_int_equal(migrate_all(w.s, w.now), 1);
+
 	route("shop", SHOP);
-	assert_false(cert(SHOP)->cover || cert(WILDCARD)->names.n || certs_account(w.s)->only_tokens);
-	grant(SHOP);
+	assert_true(strs_has(&cert(WILDCARD)->names, WILDCARD));
+	assert_non_null(cert(SHOP)->cover);
+	assert_int_equal(migrate_all(w.s, w.now), 0);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -629,7 +638,7 @@ int main(void)
 		TEST(test_six_days_are_renewed_after_three_and_tried_until_the_end),
 		TEST(test_a_name_and_its_wildcard_take_turns_at_their_record),
 		TEST(test_the_settings_of_dns_are_checked),
-		TEST(test_nothing_is_stored_that_an_older_manager_would_lose),
+		TEST(test_a_certificate_that_was_stored_without_names_gets_them),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

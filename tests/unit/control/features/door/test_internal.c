@@ -4,7 +4,6 @@
 
 #include "control/features/door/haproxy/routes.h"
 #include "control/features/door/internal.h"
-#include "control/features/door/level.h"
 #include "control/model/objects/network.h"
 #include "tests/unit/control/features/door/routes_world.h"
 
@@ -27,8 +26,6 @@ static void add_network(const char *name)
 static int begin_test(void **state)
 {
 	setup(state);
-	set_level(DOOR_INTERNAL_LEVEL);
-	connect_node("n1", DOOR_INTERNAL_LEVEL);
 	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n1")->meta.id, struct md_node, n,
 	           n->description.data_plane = xstrdup("ebpf"));
 	add_network("back");
@@ -93,11 +90,6 @@ static void a_wrong_label_is_refused(void **state)
 	REFUSED(try_create("api", "mesh.http.internal=1,2,3,4,5,6,7,8,9", on_back), "more than 8");
 	REFUSED(try_create("api", SHOP " mesh.http.routes.x.internal=80", on_back), "belongs to no route");
 	REFUSED(try_create("api", API " mesh.http.strip=/a", on_back), "means nothing without mesh.http.host");
-	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n2")->meta.id, struct md_node, n,
-	           n->description.level = DOOR_INTERNAL_LEVEL - 1);
-	REFUSED(try_create("api", API, on_back), "node n2 runs a version that does not know it");
-	set_level(DOOR_INTERNAL_LEVEL - 1);
-	REFUSED(try_create("api", API, on_back), "not all managers run yet");
 }
 
 static void the_label_opens_nothing_to_the_outside(void **state)

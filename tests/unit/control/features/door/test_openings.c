@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Which protections a route inherits from those whose requests it takes, and what the managers name as more open. */
-#include "control/features/door/level.h"
 #include "control/features/door/x509/authority.h"
 #include "control/manager/exposure/openings.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "tests/unit/control/features/door/routes_world.h"
 
@@ -51,8 +49,6 @@ static void add_network(const char *name, const char *by_default)
 static int begin_test(void **state)
 {
 	setup(state);
-	set_level(MD_RELEASES_LEVEL);
-	connect_node("n1", MD_RELEASES_LEVEL);
 	add_secret("staff", USER("ann"));
 	add_secret("all", USER("ann") USER("bob") USER("carl"));
 	store_watch(w.s, on_store, NULL);
@@ -118,8 +114,6 @@ static void client_certificates_are_a_protection_too(void **state)
 	CLEAN_FREE char *root = authority_root(&authority);
 	authority_wipe(&authority);
 	add_secret("office", root);
-	set_level(DOOR_HANDSHAKES_LEVEL);
-	connect_node("n1", DOOR_HANDSHAKES_LEVEL);
 	CREATE("shop", SHOP R "admin.path=/admin" R "admin.auth.client=office" PICTURES);
 	assert_string_equal(variants("shop"), "pictures /admin auth.client=office");
 	assert_string_equal(route("shop")->routes.v[route("shop")->routes.n - 1].authority, root);
@@ -256,7 +250,6 @@ static void host_names_are_compared(void **state)
 		{ "dns:53,dns:a.example", "dns:53, dns:a.example" },
 	};
 	(void)state;
-	set_level(MD_NAMES_LEVEL);
 	add_network(next_network = "back", "allow");
 	DONE(try_create("web", "mesh.allow.to=none", join));
 	set_scale(&w, "web", 0);

@@ -19,21 +19,10 @@ static void published(struct md_service_spec *s)
 	*LIST_ADD(&s->endpoint->ports) = (struct md_port){ .protocol = MD_PROTO_TCP, .target = 80, .published = 8080 };
 }
 
-static void set_level(struct world *w, const char *node, uint32_t level)
-{
-	WORLD_EDIT(w, STORE_NODE, world_node(w, node)->meta.id, struct md_node, n, n->description.level = level);
-}
-
-/* n0 and n1 can run a proxy, "old" cannot. */
 static void open_cluster(struct world *w)
 {
 	world_open(w, 1);
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = store_level_known);
 	(void)world_add_node(w, "n1");
-	(void)world_add_node(w, "old");
-	set_level(w, "n0", MD_DOOR_LEVEL);
-	set_level(w, "n1", MD_DOOR_LEVEL);
-	set_level(w, "old", MD_DOOR_LEVEL - 1);
 	world_run(w);
 }
 
@@ -101,10 +90,9 @@ static void only_while_a_service_has_a_name(void **state)
 	world_add_service(&w, "shop", 1, named);
 	world_run(&w);
 	assert_int_equal(addresses(&w), 2 + 2 + 2);
-	assert_null(world_node(&w, "old")->proxy_addr);
-	set_level(&w, "old", MD_DOOR_LEVEL);
+	(void)world_add_node(&w, "late");
 	world_run(&w);
-	assert_non_null(world_node(&w, "old")->proxy_addr);
+	assert_non_null(world_node(&w, "late")->proxy_addr);
 	remove_object(&w, STORE_SERVICE, "shop");
 	STORE_EACH(w.s, STORE_NODE, struct md_node, n)
 		assert_null(n->proxy_addr);
@@ -126,12 +114,12 @@ static void kept_by_a_new_leader_and_waited_for_in_a_full_network(void **state)
 	world_run(&w);
 	assert_string_equal(world_node(&w, "n1")->proxy_addr, before);
 	assert_int_equal(addresses(&w), 5);
-	set_level(&w, "old", MD_DOOR_LEVEL);
+	(void)world_add_node(&w, "late");
 	world_run(&w);
-	assert_null(world_node(&w, "old")->proxy_addr);
+	assert_null(world_node(&w, "late")->proxy_addr);
 	assert_false(orch_pending(w.b));
 	remove_object(&w, STORE_SERVICE, "plain");
-	assert_non_null(world_node(&w, "old")->proxy_addr);
+	assert_non_null(world_node(&w, "late")->proxy_addr);
 	assert_int_equal(addresses(&w), 5);
 	world_close(&w);
 }

@@ -1,18 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Routes from a request to a node's state: admission, orchestrator and dispatcher over one store. */
-#include "control/features/door/level.h"
 #include "control/features/door/earlier.h"
 #include "control/features/door/x509/authority.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "tests/unit/control/features/door/routes_world.h"
 
-static void a_name_reaches_the_nodes_that_know_the_door(void **state)
+static void a_name_reaches_the_nodes(void **state)
 {
 	(void)state;
 	CREATE("shop",
 	       "mesh.http.host=Shop.test.,www.shop.test mesh.affinity=client mesh.publish.sources=192.0.2.0/24");
-	assert_non_null(strstr(warnings.v[0], "node n2 runs a version without the front door"));
 	const struct door_route *r = route("shop");
 	assert_string_equal(r->hosts.v[0], "shop.test");
 	assert_string_equal(r->hosts.v[1], "www.shop.test");
@@ -147,7 +144,6 @@ static const char *release(const char *words, const char *on_ingress, uint32_t f
 static void an_update_completes_only_with_tasks_that_the_door_reaches(void **state)
 {
 	(void)state;
-	set_level(MD_RELEASES_LEVEL);
 	CREATE("shop", SHOP);
 	accepts("3000/tcp", 3000, 0);
 	assert_string_equal(release("", "3000/tcp 9100/tcp", 3000, 9100), "update completed");
@@ -161,9 +157,8 @@ static void an_update_completes_only_with_tasks_that_the_door_reaches(void **sta
 	assert_string_equal(ports("shop"), "50051 ");
 	REFUSED(release("mesh.http.port=81", "80/tcp", 80, 0), "calls port 81, but it listens on 80/tcp");
 	assert_int_equal(listed_state("shop"), ROUTE_NO_PORT);
-	REFUSED(release("", NULL, 80, 0), "calls port 81"); /* on a node of an earlier release */
+	REFUSED(release("", NULL, 80, 0), "calls port 81"); /* The status has only listens. */
 	assert_string_equal(release("", NULL, 80, 81), "update completed");
-	connect_node("n1", MD_RELEASES_LEVEL);
 	REFUSED(release("mesh.http.routes.api.host=api.test mesh.http.routes.api.port=82", "81/tcp", 81, 0),
 	        "calls port 82");
 	assert_string_equal(release("", "81-82/tcp", 81, 82), "update completed");
@@ -204,15 +199,6 @@ static void other_kinds_of_services(void **state)
 	REFUSED(try_create("host", SHOP, on_host_network), "those on the network 'host' cannot join");
 	DONE(try_create("misplaced", "", name_on_containers));
 	assert_non_null(strstr(warnings.v[0], "mesh.http.host has no effect as a label of the containers"));
-}
-
-static void managers_of_the_release_before_take_no_name(void **state)
-{
-	(void)state;
-	set_level(MD_DOOR_LEVEL - 1);
-	REFUSED(try_create("shop", SHOP, NULL),
-	        "label mesh.http.host: needs a version of meshd that not all managers run");
-	REFUSED(try_create("shop", "mesh.http.port=80", NULL), "label mesh.http.port: needs a version");
 }
 
 static void the_proxy_and_published_ports_exclude_each_other(void **state)
@@ -343,7 +329,6 @@ static void policy_and_encryption_reach_the_route(void **state)
 	static const char *const nodes[] = { "n0", "n1", "n2" };
 	for (size_t i = 0; i < ARRAY_SIZE(nodes); i++)
 		WORLD_EDIT(&w, STORE_NODE, world_node(&w, nodes[i])->meta.id, struct md_node, e, {
-			e->description.level = MD_DOOR_LEVEL;
 			e->description.data_plane = xstrdup("ebpf");
 			bytes_set(&e->description.wireguard, "key", 3);
 		});
@@ -385,12 +370,6 @@ static void a_thousand_names_and_one_change(void **state)
 #define STAFF " mesh.http.auth.basic=staff"
 #define ANN "ann:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=\n"
 
-static void upgrade(void)
-{
-	set_level(MD_RELEASES_LEVEL);
-	connect_node("n1", MD_RELEASES_LEVEL);
-}
-
 /* NULL removes the secret. */
 static void set_staff(const char *text)
 {
@@ -408,14 +387,10 @@ static void set_staff(const char *text)
 	run();
 }
 
-static void further_routes_inherit_protection_and_older_nodes_serve_none(void **state)
+static void further_routes_inherit_protection(void **state)
 {
 	(void)state;
 	set_staff(ANN);
-	REFUSED(try_create("shop", SHOP STAFF, NULL), "not all managers run yet");
-	set_level(MD_RELEASES_LEVEL);
-	REFUSED(try_create("shop", SHOP STAFF, NULL), "node n1 runs a version that does not know it");
-	upgrade();
 	CREATE("shop", SHOP STAFF " mesh.http.compress=true mesh.http.routes.a.host=a.test mesh.http.routes.a.port=81 "
 	                          "mesh.http.routes.b.path=/b mesh.http.routes.b.auth.basic=none");
 	const struct door_route *outer = route("shop"), *a = &outer->routes.v[1], *b = &outer->routes.v[2];
@@ -433,7 +408,6 @@ static void authentication_follows_its_secret_and_its_service(void **state)
 {
 	CLEAN_BUF struct buf costly = { 0 };
 	(void)state;
-	upgrade();
 	REFUSED(try_create("shop", SHOP STAFF, NULL), "secret staff not found");
 	set_staff(ANN "bob:password");
 	REFUSED(try_create("shop", SHOP STAFF, NULL), "secret staff: line 2: its hash is none of");
@@ -458,7 +432,6 @@ static void authentication_follows_its_secret_and_its_service(void **state)
 static void no_split_leads_past_authentication(void **state)
 {
 	(void)state;
-	upgrade();
 	set_staff(ANN);
 	CREATE("admin", "mesh.http.host=admin.test");
 	CREATE("shop", SHOP " mesh.split=shop=1,admin=1");
@@ -484,7 +457,6 @@ static const char *listed_message(const char *name)
 static void no_port_is_guessed_that_another_route_names(void **state)
 {
 	(void)state;
-	upgrade();
 	CREATE("shop", SHOP);
 	listens("shop", 3000, 80);
 	assert_string_equal(ports("shop"), "80 ");
@@ -509,7 +481,6 @@ static void no_port_is_guessed_that_another_route_names(void **state)
 static void no_port_is_guessed_that_belongs_to_another_service_of_the_pod(void **state)
 {
 	(void)state;
-	upgrade();
 	set_staff(ANN);
 	CREATE("shop", SHOP " mesh.pod=one");
 	listens("shop", 3000, 80);
@@ -528,7 +499,6 @@ static void no_port_is_guessed_that_belongs_to_another_service_of_the_pod(void *
 static void a_login_service_must_have_the_port_that_a_route_asks(void **state)
 {
 	(void)state;
-	upgrade();
 	CREATE("shop", "mesh.http.port=auto");
 	accepts("8000/tcp", 8000, 0);
 	CREATE("wiki", "mesh.http.host=wiki.test mesh.http.port=80 mesh.http.auth.forward=http://shop:9091");
@@ -549,7 +519,6 @@ static void a_login_service_must_have_the_port_that_a_route_asks(void **state)
 static void a_costly_expression_is_refused_unless_the_service_has_it(void **state)
 {
 	(void)state;
-	upgrade();
 	REFUSED(try_create("shop", SHOP COSTLY, NULL), "takes too long on 16 kB of cookies");
 	CREATE("shop", SHOP);
 	WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "shop")->meta.id, struct md_service, svc,
@@ -559,14 +528,9 @@ static void a_costly_expression_is_refused_unless_the_service_has_it(void **stat
 	DONE(try_rollback("shop"));
 }
 
-static void tls_to_tasks_needs_its_level_and_its_root(void **state)
+static void tls_to_tasks_needs_its_root(void **state)
 {
 	(void)state;
-	upgrade();
-	REFUSED(try_create("shop", SHOP " mesh.http.backend.tls=insecure", NULL), "not all managers");
-	set_level(MD_PROOF_LEVEL);
-	REFUSED(try_create("shop", SHOP " mesh.http.backend.tls=insecure", NULL), "node n1 runs a version");
-	connect_node("n1", MD_PROOF_LEVEL);
 	CREATE("shop", SHOP " mesh.http.backend.tls=insecure" ADMIN(
 			       81) " mesh.http.routes.b.path=/b mesh.http.routes.b.backend.tls=none");
 	assert_string_equal(smap_get(&route("shop")->routes.v[1].options, "backend.tls"), "insecure");
@@ -590,22 +554,11 @@ static char *new_root(void)
 	return root;
 }
 
-static void upgrade_all(void)
-{
-	set_level(DOOR_HANDSHAKES_LEVEL);
-	connect_node("n1", DOOR_HANDSHAKES_LEVEL);
-}
-
 #define CLIENTS " mesh.http.auth.client=staff"
 
 static void the_authority_of_clients_follows_its_secret(void **state)
 {
 	(void)state;
-	set_level(DOOR_HANDSHAKES_LEVEL);
-	connect_node("n1", DOOR_HANDSHAKES_LEVEL - 1);
-	REFUSED(try_create("shop", SHOP CLIENTS, NULL), "auth.client: node n1 runs a version");
-	REFUSED(try_create("shop", SHOP " mesh.http.timeout=1h", NULL), "timeout: node n1 runs a version");
-	upgrade_all();
 	REFUSED(try_create("shop", SHOP CLIENTS, NULL), "secret staff not found");
 	free(new_root());
 	REFUSED(try_create("shop", SHOP CLIENTS " mesh.http.tls=off", NULL), "no client can show");
@@ -630,7 +583,6 @@ static void the_authority_of_clients_follows_its_secret(void **state)
 static void a_task_is_called_as_its_own_spec_says(void **state)
 {
 	(void)state;
-	upgrade_all();
 	CLEAN_FREE char *root = new_root();
 	CREATE("shop", SHOP " mesh.http.routes.api.port=81" TLS_API);
 	UPDATE("shop", "mesh.http.routes.api.port=82");
@@ -660,32 +612,18 @@ static void a_task_is_called_as_its_own_spec_says(void **state)
 	assert_false(route_earlier_use_secret(w.s, world_service(&w, "shop"), "staff00000000000000000000"));
 }
 
-static void set_nodes(unsigned level)
-{
-	CLEAN_STRS struct str_list ids = { 0 };
-	STORE_EACH(w.s, STORE_NODE, struct md_node, n)
-		strs_add(&ids, n->meta.id);
-	for (size_t i = 0; i < ids.n; i++)
-		WORLD_EDIT(&w, STORE_NODE, ids.v[i], struct md_node, n, n->description.level = level);
-	run();
-}
-
 static void an_update_waits_for_a_handshake_with_its_tasks(void **state)
 {
 	(void)state;
-	upgrade_all();
 	CREATE("shop", SHOP " mesh.http.port=443");
 	accepts("443/tcp", 443, 0);
-	set_nodes(DOOR_HANDSHAKES_LEVEL);
+	run();
 	REFUSED(release("mesh.http.backend.tls=insecure", "443/tcp", 443, 0), "no TLS connection at port 443");
 	assert_int_equal(route("shop")->routes.v[0].checks.v[0].port, 443);
 	REFUSED(release("", "443/tcp 8443/checked", 443, 0), "update paused");
 	assert_string_equal(release("", "443/tcp 443/checked", 443, 0), "update completed");
 	assert_int_equal(route("shop")->routes.v[0].checks.n, 0);
 	REFUSED(release("mesh.http.backend.tls mesh.http.protocol=h2c", "443/tcp", 443, 0), "no HTTP/2 connection");
-
-	set_nodes(DOOR_HANDSHAKES_LEVEL - 1);
-	assert_string_equal(release("", "443/tcp", 443, 0), "update completed");
 }
 
 static int try_setup(uint32_t header_bytes)
@@ -700,24 +638,16 @@ static int try_setup(uint32_t header_bytes)
 	return rc;
 }
 
-static void no_node_ignores_the_settings_in_silence(void **state)
+static void the_settings_reach_the_nodes(void **state)
 {
-	struct route_list l;
 	(void)state;
 	CREATE("shop", SHOP);
-	assert_int_equal(try_setup(MD_DOOR_HEADERS_MAX), MESH_E_INVALID);
-	set_level(MD_RELEASES_LEVEL);
-	assert_int_equal(try_setup(MD_DOOR_HEADERS_MAX), MESH_E_INVALID);
-	connect_node("n1", MD_RELEASES_LEVEL);
 	assert_int_equal(try_setup(MD_DOOR_HEADERS_MAX), 0);
 	assert_int_equal(md_door_header_bytes(door.settings.setup), MD_DOOR_HEADERS_MAX);
 
-	new_dispatcher(); /* another leader, and n1 is old again */
+	new_dispatcher(); /* another leader */
 	run();
 	assert_non_null(door.settings.setup);
-	route_list_all(w.s, &l);
-	assert_non_null(strstr(l.problems.v[0].text, "ignores the settings"));
-	sch_clear(&route_list_schema, &l);
 	assert_int_equal(try_setup(0), 0);
 	assert_null(door.settings.setup);
 }
@@ -726,31 +656,30 @@ int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 	const struct CMUnitTest tests[] = {
-		TEST(a_name_reaches_the_nodes_that_know_the_door),
+		TEST(a_name_reaches_the_nodes),
 		TEST(tasks_are_replaced_only_to_join_or_leave_the_ingress_network),
 		TEST(of_several_ports_only_the_usual_one_is_taken),
 		TEST(old_and_new_tasks_of_an_update_keep_their_own_ports),
 		TEST(an_update_completes_only_with_tasks_that_the_door_reaches),
 		TEST(other_kinds_of_services),
-		TEST(managers_of_the_release_before_take_no_name),
 		TEST(the_proxy_and_published_ports_exclude_each_other),
 		TEST(services_share_a_name_by_paths),
 		TEST(of_two_requests_at_one_moment_the_first_has_the_name),
 		TEST(a_split_follows_the_services_that_it_names),
 		TEST(a_service_that_can_sleep_is_called_at_its_last_port),
 		TEST(policy_and_encryption_reach_the_route),
-		TEST(further_routes_inherit_protection_and_older_nodes_serve_none),
+		TEST(further_routes_inherit_protection),
 		TEST(authentication_follows_its_secret_and_its_service),
 		TEST(no_split_leads_past_authentication),
 		TEST(no_port_is_guessed_that_another_route_names),
 		TEST(no_port_is_guessed_that_belongs_to_another_service_of_the_pod),
 		TEST(a_login_service_must_have_the_port_that_a_route_asks),
 		TEST(a_costly_expression_is_refused_unless_the_service_has_it),
-		TEST(tls_to_tasks_needs_its_level_and_its_root),
+		TEST(tls_to_tasks_needs_its_root),
 		TEST(the_authority_of_clients_follows_its_secret),
 		TEST(a_task_is_called_as_its_own_spec_says),
 		TEST(an_update_waits_for_a_handshake_with_its_tasks),
-		TEST(no_node_ignores_the_settings_in_silence),
+		TEST(the_settings_reach_the_nodes),
 		TEST(a_thousand_names_and_one_change),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

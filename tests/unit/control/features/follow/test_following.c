@@ -6,7 +6,6 @@
 #include "control/features/follow/webhook.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/cluster.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/task.h"
 #include "tests/support/commit.h"
 
@@ -18,11 +17,11 @@ static struct store_tx *begin(struct store *s)
 	return store_tx_new(s, (int64_t)store_index(s) + 1);
 }
 
-static struct store *cluster_at(unsigned level)
+static struct store *new_cluster(void)
 {
 	struct store *s = store_new();
 	struct store_tx *tx = begin(s);
-	((struct md_cluster *)store_tx_create(tx, STORE_CLUSTER, ID))->level = level;
+	((struct md_cluster *)store_tx_create(tx, STORE_CLUSTER, ID))->level = store_level_known;
 	commit_tx(s, tx);
 	return s;
 }
@@ -67,21 +66,19 @@ static void urls_of_repositories(void **state)
 		                           "https://h\n/a",
 		                           "h:",
 		                           "[" };
-	struct store *s = cluster_at(MD_RELEASES_LEVEL), *old = cluster_at(MD_RELEASES_LEVEL - 1);
+	struct store *s = new_cluster();
 	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(good); i++)
 		assert_int_equal(follow(s, good[i]), 0);
 	for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
 		assert_int_equal(follow(s, bad[i]), MESH_E_INVALID);
-	assert_int_equal(follow(old, good[0]), MESH_E_UNSUPPORTED);
 	store_free(s);
-	store_free(old);
 }
 
 static void states_of_a_followed_stack(void **state)
 {
 	const struct follow_result a = { S("a") }, b = { S("b") }, away = { .error = S("away") };
-	struct store *s = cluster_at(MD_RELEASES_LEVEL);
+	struct store *s = new_cluster();
 	CLEAN_FREE char *log = xasprintf("%*s\nlast\n", 2 * (int)FOLLOW_LOG_MAX, "first");
 	(void)state;
 	assert_int_equal(follow(s, "/a"), 0);
@@ -140,7 +137,7 @@ static void only_a_missing_image_gives_a_commit_further_attempts(void **state)
 		      { CAUSE_NO_IMAGE, MD_STEP_OVERTAKEN, 1 } };
 	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
-		struct store *s = cluster_at(MD_STATES_LEVEL);
+		struct store *s = new_cluster();
 		struct store_tx *tx = begin(s);
 		smap_set(&((struct md_service *)store_tx_create(tx, STORE_SERVICE, ID))->spec.labels, MD_LABEL_STACK,
 		         "shop");
@@ -158,7 +155,7 @@ static void only_a_missing_image_gives_a_commit_further_attempts(void **state)
 
 static void a_post_is_given_up(void **state)
 {
-	struct store *s = cluster_at(MD_RELEASES_LEVEL);
+	struct store *s = new_cluster();
 	struct posts next = { 0 };
 	unsigned attempts = 0;
 	(void)state;

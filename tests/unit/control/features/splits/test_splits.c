@@ -11,15 +11,9 @@ static void behind_door(struct md_service_spec *s)
 	smap_set(&s->labels, MD_LABEL_HTTP_PORT, "auto");
 }
 
-static void set_level(struct world *w, unsigned level)
-{
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = level);
-}
-
 static void canaries(struct world *w)
 {
 	three_nodes(w);
-	set_level(w, MD_SPLIT_RULES_LEVEL);
 	world_add_service(w, "inner", 1, NULL);
 	world_add_service(w, "public", 1, publish);
 	world_add_service(w, "routed", 1, behind_door);
@@ -86,11 +80,6 @@ static void rules_need_something_that_follows_them(void **state)
 	expect(&w, PORT, MD_LABEL_SPLIT_HEADER, "routed=X-Beta", "only the front door reads requests");
 	expect(&w, NAME | PASSED, MD_LABEL_SPLIT_COOKIE, "routed=beta", "cannot read requests");
 	expect(&w, NAME | PASSED, MD_LABEL_SPLIT_FROM, "routed=::1", NULL);
-	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n2")->meta.id, struct md_node, n,
-	           n->description.level = MD_SPLIT_RULES_LEVEL - 1);
-	expect(&w, PORT, MD_LABEL_SPLIT_FROM, "public=::1", "node n2 runs a version without mesh.split.from");
-	set_level(&w, MD_SPLIT_RULES_LEVEL - 1);
-	expect(&w, PORT, MD_LABEL_SPLIT_FROM, "public=::1", "not all managers run yet");
 	world_close(&w);
 }
 

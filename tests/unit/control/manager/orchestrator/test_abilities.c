@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The orchestrator: tasks leave a node that can no longer encrypt their networks or enforce their policy. */
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "tests/support/check_spec.h"
 #include "tests/support/orch_services.h"
@@ -12,7 +11,6 @@ static char network[MESH_ID_LEN + 1];
 
 static void describe(struct md_node_description *d, enum driver is)
 {
-	d->level = store_level_known;
 	str_set(&d->data_plane, is == STARTING ? "" : is == NFT ? "nft: no eBPF (a reason)" : "ebpf: has all it needs");
 	bytes_set(&d->wireguard, "key", is == EBPF ? 3 : 0);
 	str_set(&d->clear_why, is >= NO_WIREGUARD ? "a reason" : NULL);
@@ -124,41 +122,8 @@ static void a_rule_that_came_later_counts(void **state)
 	world_close(&w);
 }
 
-static void set_level(const char *node, unsigned level)
+static int check_rule(const char *rule, struct mesh_err *err)
 {
-	WORLD_EDIT(&w, STORE_NODE, world_node(&w, node)->meta.id, struct md_node, n, n->description.level = level);
-	world_run(&w);
-}
-
-static void add_host_rule(struct md_service_spec *s)
-{
-	smap_set(&s->labels, "mesh.allow.to", "dns:53,dns:api.pay.example:443");
-}
-
-static void tasks_with_host_rules_leave_an_older_node(void **state)
-{
-	(void)state;
-	open_with(NULL, NULL);
-	world_add_service(&w, "web", 2, on_network);
-	world_run(&w);
-	world_update(&w, "web", add_host_rule);
-	set_level("n1", MD_NAMES_LEVEL - 1);
-	assert_int_equal(on_node(&w, "n1"), 0);
-	assert_running(&w, "web", NULL, 2);
-
-	w.now += NS_PER_SEC;
-	set_level("n0", MD_NAMES_LEVEL - 1);
-	assert_running(&w, "web", NULL, 0);
-	assert_non_null(strstr(newest(&w, "web")->status.err, "too old for host names in mesh.allow.to"));
-
-	set_level("n1", MD_NAMES_LEVEL);
-	assert_running(&w, "web", NULL, 2);
-	world_close(&w);
-}
-
-static int check_rule(unsigned store_at, const char *rule, struct mesh_err *err)
-{
-	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = store_at);
 	const struct md_service *web = world_service(&w, "web");
 	struct md_service_spec *spec = sch_dup(&md_service_spec_schema, &web->spec);
 
@@ -177,27 +142,8 @@ static void a_rule_is_refused_for_a_task_on_the_nft_driver(void **state)
 	world_run(&w);
 	set_driver("n1", NFT);
 
-	assert_int_equal(check_rule(MD_NAMES_LEVEL, "none", &err), MESH_E_CONFLICT);
+	assert_int_equal(check_rule("none", &err), MESH_E_CONFLICT);
 	assert_non_null(strstr(err.msg, "(it has the nft driver, and rules need eBPF): move it first"));
-	world_close(&w);
-}
-
-static void host_rules_wait_for_managers_and_nodes(void **state)
-{
-	struct mesh_err err = { 0 };
-	(void)state;
-	open_with(NULL, NULL);
-	world_add_service(&w, "web", 2, on_network);
-	set_level("n1", MD_NAMES_LEVEL - 1);
-
-	assert_int_equal(check_rule(MD_NAMES_LEVEL - 1, "dns:53", &err), 0);
-	assert_int_equal(check_rule(MD_NAMES_LEVEL - 1, "dns:api.pay.example", &err), MESH_E_INVALID);
-	assert_non_null(strstr(err.msg, "not all managers run yet"));
-	assert_int_equal(check_rule(MD_NAMES_LEVEL, "dns:api.pay.example", &err), MESH_E_CONFLICT);
-	assert_non_null(strstr(err.msg, "node 'n1', whose meshd is too old for host names"));
-
-	set_level("n1", MD_NAMES_LEVEL);
-	assert_int_equal(check_rule(MD_NAMES_LEVEL, "dns:api.pay.example", &err), 0);
 	world_close(&w);
 }
 
@@ -207,9 +153,7 @@ int main(void)
 		cmocka_unit_test(encrypted_tasks_leave_a_node_without_wireguard),
 		cmocka_unit_test(tasks_of_a_closed_network_leave_the_nft_driver),
 		cmocka_unit_test(a_rule_that_came_later_counts),
-		cmocka_unit_test(tasks_with_host_rules_leave_an_older_node),
 		cmocka_unit_test(a_rule_is_refused_for_a_task_on_the_nft_driver),
-		cmocka_unit_test(host_rules_wait_for_managers_and_nodes),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What the leader keeps of tasks that have stopped: their addresses, and the ports that they listened on. */
 #include "control/manager/allocator/former.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "tests/support/orch_services.h"
 
@@ -14,7 +13,6 @@ static void on_blue(struct md_service_spec *s)
 static void open_with_web(struct world *w, uint64_t replicas)
 {
 	world_open(w, 1);
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = MD_FORMER_LEVEL);
 	struct store_tx *tx = store_tx_new(w->s, w->now);
 	struct md_network *n = store_tx_create(tx, STORE_NETWORK, "blue");
 	n->spec.name = xstrdup("blue");
@@ -100,18 +98,6 @@ static void test_a_clock_that_is_set_back_keeps_none_for_long(void **state)
 	world_close(&w);
 }
 
-static void test_managers_of_the_release_before_get_none(void **state)
-{
-	struct world w;
-	(void)state;
-	open_with_web(&w, 2);
-	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c,
-	           c->level = MD_FORMER_LEVEL - 1);
-	stop_one(&w, 1);
-	assert_int_equal(store_count(w.s, STORE_FORMER), 0);
-	world_close(&w);
-}
-
 /* ---- ports ---- */
 
 static void listens(struct world *w, const struct md_task *t, uint32_t port)
@@ -157,7 +143,6 @@ int main(void)
 		cmocka_unit_test(test_an_address_is_kept_for_a_minute_also_by_the_next_leader),
 		cmocka_unit_test(test_a_full_network_gives_the_oldest_out_again),
 		cmocka_unit_test(test_a_clock_that_is_set_back_keeps_none_for_long),
-		cmocka_unit_test(test_managers_of_the_release_before_get_none),
 		cmocka_unit_test(test_a_task_awaits_the_ports_of_the_last_one),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

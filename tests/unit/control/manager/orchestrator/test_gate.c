@@ -331,7 +331,6 @@ static void a_drain_does_not_wait_for_ever_for_a_standby(void **state)
 	warm_up(&w);
 
 	world_add_node(&w, "n3");
-	EDIT_NODE(&w, "n3", n->description.level = MD_MEMBERS_LEVEL);
 	for (const char *const *node = (const char *const[]){ "n0", "n1", "n2", NULL }; *node; node++)
 		EDIT_NODE(&w, *node, n->spec.availability = MD_AVAIL_DRAIN);
 	run_s(&w, 70);
@@ -377,30 +376,6 @@ static void the_updates_of_a_pod_leave_one_whole(void **state)
 	}
 }
 
-/* ---- what earlier levels have stored ---- */
-
-static void earlier_forms_are_read_and_written(void **state)
-{
-	(void)state;
-
-	for (unsigned level = MD_GATE_LEVEL - 1; level <= MD_GATE_LEVEL; level++) {
-		struct md_task t = { .spec_version.index = 7 };
-		SCH_LOCAL(md_reboot, reboot);
-		struct md_reboot_count count;
-
-		for (int how = MD_REPLACEMENT_MOVE; how <= MD_REPLACEMENT_RESTART; how++) {
-			md_task_set_replacement(&t, how, level);
-			assert_int_equal(md_task_replacement(&t), how);
-		}
-		md_reboot_add_count(&reboot, &(struct md_reboot_count){ .up = 3, .ready = 2 }, level);
-		assert_true(md_reboot_count(&reboot, 0, &count) && count.up == 3 && count.ready == 2);
-		assert_false(md_reboot_count(&reboot, 1, &count));
-
-		assert_null(sch_newer(&md_task_schema, &t, level));
-		assert_null(sch_newer(&md_reboot_schema, &reboot, level));
-	}
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -420,7 +395,6 @@ int main(void)
 		cmocka_unit_test(a_drain_takes_replicas_with_a_check_in_turn),
 		cmocka_unit_test(a_drain_does_not_wait_for_ever_for_a_standby),
 		cmocka_unit_test(the_updates_of_a_pod_leave_one_whole),
-		cmocka_unit_test(earlier_forms_are_read_and_written),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

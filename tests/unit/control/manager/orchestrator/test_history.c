@@ -2,12 +2,12 @@
 /* The last specs of a service, and the way back to one of them. */
 #include "control/manager/admission/admission.h"
 #include "control/model/stacks/history.h"
+#include "tests/support/migrated.h"
 #include "tests/support/orch_services.h"
 
-static void open_at(struct world *w, unsigned level)
+static void open_with_web(struct world *w)
 {
 	three_nodes(w);
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = level);
 	world_add_service(w, "web", 3, NULL);
 	world_run_for(w, NS_PER_SEC);
 }
@@ -64,7 +64,7 @@ static void every_change_is_kept_and_can_be_returned_to(void **state)
 	struct mesh_err err = { 0 };
 	struct world w;
 	(void)state;
-	open_at(&w, MD_HISTORY_LEVEL);
+	open_with_web(&w);
 	assert_history(&w, "1=bb:1 ");
 	UPDATE(&w, image2(s));
 	UPDATE(&w, image2(s));
@@ -87,7 +87,7 @@ static void a_return_over_a_forced_update_replaces_no_task(void **state)
 {
 	struct world w;
 	(void)state;
-	open_at(&w, MD_HISTORY_LEVEL);
+	open_with_web(&w);
 	UPDATE(&w, s->mode.replicated->replicas.v = 2);
 	UPDATE(&w, s->task.force_update++);
 	size_t tasks = store_count(w.s, STORE_TASK);
@@ -101,7 +101,7 @@ static void scaling_pushes_no_other_change_out(void **state)
 {
 	struct world w;
 	(void)state;
-	open_at(&w, MD_HISTORY_LEVEL);
+	open_with_web(&w);
 	UPDATE(&w, image2(s));
 	UPDATE(&w, image3(s));
 	for (uint64_t i = 0; i < 12; i++)
@@ -117,7 +117,7 @@ static void the_history_is_bounded(void **state)
 	CLEAN_FREE char *large = memset(xcalloc(MD_HISTORY_BYTES / 3 + 1, 1), 'x', MD_HISTORY_BYTES / 3);
 	struct world w;
 	(void)state;
-	open_at(&w, MD_HISTORY_LEVEL);
+	open_with_web(&w);
 	for (uint64_t i = 0; i < 11; i++)
 		UPDATE(&w, s->mode.replicated->replicas.v = i % 2);
 	assert_history(&w, "3=bb:1 4=bb:1 5=bb:1 6=bb:1 7=bb:1 8=bb:1 9=bb:1 10=bb:1 11=bb:1 12=bb:1 ");
@@ -129,16 +129,25 @@ static void the_history_is_bounded(void **state)
 	world_close(&w);
 }
 
-static void managers_of_the_release_before_store_none(void **state)
+static void forget_history(struct md_service *s)
+{
+	while (s->earlier.n)
+		bytes_set(&s->earlier.v[--s->earlier.n].spec, NULL, 0);
+	s->spec_number = 0;
+	s->spec_since = 0;
+}
+
+static void a_service_without_a_history_gets_one(void **state)
 {
 	struct world w;
 	(void)state;
-	open_at(&w, MD_HISTORY_LEVEL - 1);
+	open_with_web(&w);
 	UPDATE(&w, image3(s));
 	UPDATE(&w, image2(s));
-	assert_null(sch_newer(&md_service_schema, world_service(&w, "web"), MD_HISTORY_LEVEL - 1));
+	WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "web")->meta.id, struct md_service, old, forget_history(old));
+	assert_int_equal(migrate_all(w.s, w.now), 1);
+	w.index = store_index(w.s);
 	assert_history(&w, "1=bb:3 2=bb:2 ");
-	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = MD_HISTORY_LEVEL);
 	UPDATE(&w, str_set(&s->task.container->image, "bb:1"));
 	assert_history(&w, "1=bb:3 2=bb:2 3=bb:1 ");
 	world_close(&w);
@@ -151,7 +160,7 @@ int main(void)
 		cmocka_unit_test(a_return_over_a_forced_update_replaces_no_task),
 		cmocka_unit_test(scaling_pushes_no_other_change_out),
 		cmocka_unit_test(the_history_is_bounded),
-		cmocka_unit_test(managers_of_the_release_before_store_none),
+		cmocka_unit_test(a_service_without_a_history_gets_one),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,16 +3,9 @@
 #include "control/manager/orchestrator/placement/home.h"
 #include "control/model/labels/pod.h"
 #include "control/model/nodes/replace.h"
-#include "control/model/objects/levels.h"
 #include "tests/support/orch_services.h"
 
 #define EDIT_NODE(w, name, change) WORLD_EDIT(w, STORE_NODE, world_node(w, name)->meta.id, struct md_node, n, change)
-
-static void up_to_date(struct world *w)
-{
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = MD_REBOOT_LEVEL);
-	EDIT_NODE(w, "n0", n->description.level = MD_REBOOT_LEVEL);
-}
 
 static void comes_back(struct world *w, const char *node)
 {
@@ -30,7 +23,6 @@ static void shut_down(struct world *w, const char *node)
 static void begin(struct world *w, void (*a)(struct md_service_spec *), void (*b)(struct md_service_spec *))
 {
 	world_open(w, 1);
-	up_to_date(w);
 	world_add_service(w, "a", 1, a);
 	if (b)
 		world_add_service(w, "b", 1, b);
@@ -142,7 +134,6 @@ static void the_failed_task_of_an_update_that_was_taken_back_is_no_successor(voi
 	struct world w;
 	(void)state;
 	world_open(&w, 1);
-	up_to_date(&w);
 	world_add_service(&w, "a", 1, first_image);
 	world_run(&w);
 	world_update(&w, "a", image2_first);
@@ -259,7 +250,6 @@ static void all_go(struct world *w, bool one_by_one)
 {
 	static const char *const names[] = { "n0", "n1", "n2" };
 	three_nodes(w);
-	up_to_date(w);
 	world_add_service(w, "web", 6, publish);
 	world_run(w);
 	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {

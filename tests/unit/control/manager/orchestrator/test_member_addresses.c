@@ -3,7 +3,6 @@
 #include "control/manager/allocator/former.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/model/labels/stateful.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/member.h"
 #include "control/model/objects/network.h"
 #include "tests/support/orch_services.h"
@@ -58,13 +57,7 @@ static void add_network(struct world *w, const char *name, const char *subnet)
 /* Each network has room for a virtual IP and four tasks. */
 static void open_with(struct world *w, uint64_t replicas, void (*set)(struct md_service_spec *))
 {
-	static const char *const nodes[] = { "n0", "n1", "n2" };
-
 	three_nodes(w);
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = MD_MEMBERS_LEVEL);
-	for (size_t i = 0; i < ARRAY_SIZE(nodes); i++)
-		WORLD_EDIT(w, STORE_NODE, world_node(w, nodes[i])->meta.id, struct md_node, n,
-		           n->description.level = MD_MEMBERS_LEVEL);
 	add_network(w, "blue", "10.9.0.0/29");
 	add_network(w, "green", "10.9.1.0/29");
 

@@ -2,7 +2,6 @@
 /* Nodes and addresses for tasks on macvlan networks. */
 #include "control/model/labels/stateful.h"
 #include "control/model/network/lan.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "tests/support/orch_services.h"
 
@@ -13,7 +12,6 @@ static void on_lan(struct md_service_spec *s)
 
 static void describe(struct md_node_description *d, const char *range)
 {
-	d->level = MD_NETWORKING_LEVEL;
 	*LIST_ADD(&d->engine.plugins) = (struct md_plugin){ xstrdup("Network"), xstrdup("macvlan") };
 	strs_add(&d->links, "eth0");
 	strs_add(&d->host_addrs, "192.0.2.2/24");
@@ -79,7 +77,6 @@ static void update_in_full_ranges(void (*set)(struct md_service_spec *))
 	open_with(&w, "192.0.2.8/32", "192.0.2.16/30", 5);
 	assert_int_equal(on_node(&w, "n1"), 1);
 	assert_int_equal(on_node(&w, "n2"), 4);
-	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = MD_RELEASES_LEVEL);
 	world_update(&w, "web", set);
 	for (int i = 0; i < 200; i++, w.now += NS_PER_SEC) {
 		world_settle(&w);
@@ -138,7 +135,6 @@ static void test_a_node_is_told_what_it_lacks(void **state)
 	n = (struct md_network_spec){ .name = xstrdup("lan"),
 		                      .driver.name = xstrdup("ipvlan"),
 		                      .config_from = xstrdup("other") };
-	assert_lacks(&n, &d, "network lan: meshd is too old");
 	describe(&d, "");
 	assert_lacks(&n, &d, "no ipvlan driver");
 	str_set(&n.driver.name, "macvlan");
@@ -165,15 +161,12 @@ static void move_member(const char *range2, unsigned expected)
 {
 	struct world w;
 	open_with(&w, "192.0.2.8/32", range2, 1);
-	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = MD_MEMBERS_LEVEL);
-	EDIT_NODE(&w, "n1", n->description.level = MD_MEMBERS_LEVEL);
 
 	world_update(&w, "web", stateful);
 	world_run_for(&w, 60 * NS_PER_SEC);
 	assert_running(&w, "web", "bb:2", 1);
 	assert_int_equal(in_use(&w), 1 << 8);
 
-	EDIT_NODE(&w, "n2", n->description.level = MD_MEMBERS_LEVEL);
 	EDIT_NODE(&w, "n1", n->spec.availability = MD_AVAIL_DRAIN);
 	world_run_for(&w, 60 * NS_PER_SEC);
 	assert_int_equal(in_use(&w), 1u << expected);

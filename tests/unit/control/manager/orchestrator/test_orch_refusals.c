@@ -263,7 +263,6 @@ static void rules_need_somebody_who_enforces_them(void **state)
 	n->spec.name = xstrdup("shut");
 	n->spec.attachable = true;
 	smap_set(&n->spec.driver.options, "mesh.default", "deny");
-	((struct md_cluster *)store_tx_edit(tx, STORE_CLUSTER, store_cluster(w.s)->meta.id))->level = store_level_known;
 	assert_int_equal(world_commit(&w, tx), 0);
 	world_run(&w);
 
@@ -287,13 +286,11 @@ static void rules_need_somebody_who_enforces_them(void **state)
 	LIST_ADD(&want.spec.networks)->target = xstrdup("shut");
 	static const struct {
 		const char *data_plane;
-		uint32_t level;
 		int rc;
-	} nodes[] = { { "nft: no BTF", 3, MESH_E_UNSUPPORTED }, { "ebpf", 2, MESH_E_UNSUPPORTED }, { "ebpf", 3, 0 } };
+	} nodes[] = { { "nft: no BTF", MESH_E_UNSUPPORTED }, { "ebpf", 0 } };
 	for (size_t i = 0; i < ARRAY_SIZE(nodes); i++) {
 		WORLD_EDIT(&w, STORE_NODE, node, struct md_node, on,
-		           (str_set(&on->description.data_plane, nodes[i].data_plane),
-		            on->description.level = nodes[i].level));
+		           str_set(&on->description.data_plane, nodes[i].data_plane));
 		tx = store_tx_new(w.s, w.now);
 		assert_int_equal(orch_run(tx, WIRE_RUN_CREATE, node, &want, &err), nodes[i].rc);
 		store_tx_free(tx);

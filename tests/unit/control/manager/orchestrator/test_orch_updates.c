@@ -2,7 +2,6 @@
 /* The orchestrator: updates of services, and the way back. */
 #include "control/manager/admission/admission.h"
 #include "control/manager/orchestrator/placement/room.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "tests/support/orch_services.h"
 
@@ -441,11 +440,6 @@ static void a_successor_without_a_node_costs_no_task(void **state)
 	world_close(&w);
 }
 
-static void set_level(struct world *w, unsigned level)
-{
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = level);
-}
-
 static void add_gpu(struct md_resources *r)
 {
 	struct md_discrete_resource *d = LIST_ADD(&r->generic)->discrete = XNEW(struct md_discrete_resource);
@@ -466,7 +460,6 @@ static void crowd(struct world *w, size_t kind, uint64_t replicas)
 {
 	static const char *const nodes[] = { "n0", "n1", "n2" };
 	three_nodes(w);
-	set_level(w, MD_RELEASES_LEVEL);
 	for (size_t i = 0; i < ARRAY_SIZE(nodes); i++)
 		WORLD_EDIT(w, STORE_NODE, world_node(w, nodes[i])->meta.id, struct md_node, n,
 		           add_gpu(&n->description.resources));
@@ -578,7 +571,6 @@ static void update_on_a_full_network(void (*set)(struct md_service_spec *))
 	char id[MESH_ID_LEN + 1];
 	size_t used, total;
 	three_nodes(&w);
-	set_level(&w, MD_RELEASES_LEVEL);
 	mesh_id_make(&w.rng, id);
 	struct store_tx *tx = store_tx_new(w.s, w.now);
 	struct md_network *n = store_tx_create(tx, STORE_NETWORK, id);
@@ -821,36 +813,32 @@ static void a_slot_whose_new_task_loses_its_node_goes_first(void **state)
 	world_close(&w);
 }
 
-static void the_failed_task_is_stored_from_its_level_on(void **state)
+static void the_failed_task_is_stored(void **state)
 {
+	struct world w;
 	(void)state;
-	for (unsigned level = MD_MEMBERS_LEVEL - 1; level <= MD_MEMBERS_LEVEL; level++) {
-		struct world w;
-		three_nodes(&w);
-		WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = level);
-		world_add_service(&w, "web", 3, NULL);
-		world_run_for(&w, NS_PER_SEC);
-		world_update(&w, "web", image2);
-		world_run(&w);
+	three_nodes(&w);
+	world_add_service(&w, "web", 3, NULL);
+	world_run_for(&w, NS_PER_SEC);
+	world_update(&w, "web", image2);
+	world_run(&w);
 
-		CLEAN_FREE char *failed = xstrdup(newest(&w, "web")->meta.id);
-		world_status(&w, failed, MD_TASK_FAILED, 0);
-		world_run_for(&w, 30 * NS_PER_SEC);
-		assert_string_equal(world_service(&w, "web")->update_status->failed_task.s,
-		                    level == MD_MEMBERS_LEVEL ? failed : "");
+	CLEAN_FREE char *failed = xstrdup(newest(&w, "web")->meta.id);
+	world_status(&w, failed, MD_TASK_FAILED, 0);
+	world_run_for(&w, 30 * NS_PER_SEC);
+	assert_string_equal(world_service(&w, "web")->update_status->failed_task.s, failed);
 
-		world_update(&w, "web", image3);
-		world_run(&w);
-		assert_true(ID_EMPTY(world_service(&w, "web")->update_status->failed_task));
-		world_close(&w);
-	}
+	world_update(&w, "web", image3);
+	world_run(&w);
+	assert_true(ID_EMPTY(world_service(&w, "web")->update_status->failed_task));
+	world_close(&w);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(not_completed_while_all_nodes_are_away),
-		cmocka_unit_test(the_failed_task_is_stored_from_its_level_on),
+		cmocka_unit_test(the_failed_task_is_stored),
 		cmocka_unit_test(a_resumed_update_counts_a_slot_that_crashes),
 		cmocka_unit_test(a_retried_release_costs_no_further_replica),
 		cmocka_unit_test(a_resumed_update_does_not_wait_for_a_task_that_has_stayed_up),

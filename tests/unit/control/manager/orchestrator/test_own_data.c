@@ -4,7 +4,6 @@
 #include "control/manager/dispatcher/world.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "control/model/volumes/volumes.h"
 #include "tests/support/orch_services.h"
@@ -94,7 +93,6 @@ static void open_with_row(struct world *w)
 	world_open(w, 1);
 	if (!row->one_node)
 		world_add_node(w, "n2");
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = MD_FORMER_LEVEL);
 
 	struct store_tx *tx = store_tx_new(w->s, w->now);
 	((struct md_network *)store_tx_create(tx, STORE_NETWORK, "blue"))->spec.name = xstrdup("blue");

@@ -27,7 +27,6 @@ static void said_once_and_taken_back(void **state)
 	char id[MESH_ID_LEN + 1];
 	(void)state;
 	world_open(&w, 1);
-	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = store_level_known);
 	mesh_id_make(&w.rng, id);
 	struct store_tx *tx = store_tx_new(w.s, w.now);
 	struct md_network *n = store_tx_create(tx, STORE_NETWORK, id);

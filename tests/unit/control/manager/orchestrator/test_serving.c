@@ -3,7 +3,6 @@
 #include "control/manager/orchestrator/services/busy.h"
 #include "control/manager/orchestrator/services/rebalance.h"
 #include "control/manager/orchestrator/updates/replace.h"
-#include "control/model/objects/levels.h"
 #include "tests/support/orch_services.h"
 
 /* The newest task of the slot that is to run, or NULL. */
@@ -27,7 +26,6 @@ static void begin(struct world *w, uint64_t replicas, void (*set)(struct md_serv
                   enum dp_port_fault fault)
 {
 	world_open(w, 1);
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = MD_BALANCE_LEVEL);
 	world_add_service(w, "web", replicas, set);
 	world_run(w);
 	for (uint64_t slot = 1; slot <= replicas; slot++)

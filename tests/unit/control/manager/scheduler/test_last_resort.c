@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Which tasks go to a node whose disk is nearly full. */
-#include "control/model/objects/levels.h"
 #include "control/model/volumes/volumes.h"
 #include "tests/support/orch_services.h"
 
@@ -110,7 +109,6 @@ static void a_task_stays_with_its_volume(void **state)
 	struct world w;
 	(void)state;
 	three_nodes(&w);
-	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = MD_VOLUMES_LEVEL);
 	world_add_service(&w, "db", 1, has_volume);
 	world_run(&w);
 	node_id home = newest(&w, "db")->node;

@@ -548,46 +548,6 @@ static const struct md_network *find_safe(void *safe, const char *network)
 }
 
 /* A task of an encrypted network goes where a key is, however full that node is. */
-/* Takes t, which a node below this level would run without something that it asks for. */
-static void check_needs_level(struct md_task *t, unsigned level, const char *explanation)
-{
-	struct mesh_rng r;
-	char text[SCHED_TEXT_MAX], detail[SCHED_TEXT_MAX];
-	mesh_rng_seed(&r, 1);
-	struct sched *s = sched_new(&r);
-	struct md_node *n = new_node("n0", 8, 8 * GIB, NULL);
-	n->description.level = level - 1;
-	sched_node_put(s, n);
-	assert_string_equal(place(s, t, 0), "");
-	sched_explain(s, t, text, detail);
-	assert_string_equal(text, explanation);
-	n->description.level = level;
-	sched_node_put(s, n);
-	assert_string_equal(place(s, t, 0), "n0");
-	sched_free(s);
-	sch_free(&md_node_schema, n);
-	free_task(t);
-}
-
-static void test_devices(void **state)
-{
-	struct md_task *t = new_task("t", "web");
-	(void)state;
-	t->spec.container = sch_new(&md_container_spec_schema);
-	smap_set(&t->spec.container->labels, "mesh.devices", "/dev/fuse");
-	check_needs_level(t, 7, "no suitable node (meshd is too old for devices on 1 node)");
-}
-
-static void test_shipped_files(void **state)
-{
-	struct md_task *t = new_task("t", "web");
-	(void)state;
-	t->spec.container = sch_new(&md_container_spec_schema);
-	smap_set(&t->spec.container->labels, "mesh.stack.files./srv", "ro part");
-	LIST_ADD(&t->spec.container->configs)->config_name = xstrdup("part");
-	check_needs_level(t, 17, "no suitable node (meshd is too old for the files of a release on 1 node)");
-}
-
 static void test_encrypted(void **state)
 {
 	struct mesh_rng r;
@@ -725,8 +685,6 @@ int main(void)
 		cmocka_unit_test(test_confirm),
 		cmocka_unit_test(test_generic_resources),
 		cmocka_unit_test(test_explanations),
-		cmocka_unit_test(test_devices),
-		cmocka_unit_test(test_shipped_files),
 		cmocka_unit_test(test_encrypted),
 		cmocka_unit_test(test_constraints),
 	};
