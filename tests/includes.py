@@ -37,7 +37,7 @@ BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
                                              "effects", "findings", "doctor", "why", "api"))]
 # What the static mesh-shim has.
 SHIM_FOLDERS = ["control/helpers", "control/features/bench/helpers", "control/features/door/helpers", "control/features/volumes/helpers"]
-SHIM = ["base/core/cause.h", "base/text/tar.h", "base/os/channel.h", "base/os/confine.h", "base/os/confined.h", "base/os/clock.h", "base/os/io.h", "base/os/sandbox_root.h", "base/spec/shipped.h", "base/text/utf8.h", "dataplane/state/proxy_fds.h", "dataplane/probe/probe.h",
+SHIM = ["base/core/cause.h", "base/text/tar.h", "base/os/channel.h", "base/os/confine.h", "base/os/confined.h", "base/os/clock.h", "base/os/io.h", "base/os/sandbox_root.h", "base/os/syscalls.h", "base/spec/shipped.h", "base/text/utf8.h", "dataplane/state/proxy_fds.h", "dataplane/probe/probe.h",
         "dataplane/parts/dns/opener/main.h", "dataplane/parts/dns/resolver/main.h",
         "control/features/door/haproxy/layout.h", *SHIM_FOLDERS]
 
@@ -142,7 +142,7 @@ IMPURE = r"uv\.h|sys/socket\.h|time\.h|sys/random\.h|jansson\.h|unistd\.h|sys/ep
 # In cli/, only the file that owns a mechanism makes these calls.
 CLI_MECHANISMS = {
     "cli/core/poller": r"(u|nano|clock_nano|thrd_)?sleep\(|pause\(|p?poll\(\s*(NULL|[^,;]+,\s*0)\s*,|p?select\(\s*0\s*,|SYS_\w*sleep",
-    "cli/core/program": r"(v?fork|_Fork|forkpty|clone|daemon|posix_spawnp?|popen|system|f?exec[lv]p?e?|execveat|spawn_(start|run|call))\("
+    "cli/core/program": r"(v?fork|_Fork|forkpty|(sys_)?clone|daemon|posix_spawnp?|popen|system|f?exec[lv]p?e?|execveat|spawn_(start|run|call))\("
                         r"|SYS_(v?fork|clone|exec)",
 }
 GATE = "control/manager/orchestrator/gate/stop.c"

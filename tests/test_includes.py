@@ -7,7 +7,7 @@ import pytest
 @pytest.mark.parametrize("source", ["sleep(1);", "for (;; usleep(5))", "clock_nanosleep(c, 0, &t, NULL);", "(void)poll(NULL, 0, ms);",
                                     "poll(fds,\n0, 5);", "select(0, NULL, NULL, NULL, &t);", "pid = fork();", 'popen("ls", "r");',
                                     "system(line);", "execvp(a[0], a);", "posix_spawnp(&pid);", "spawn_run(&s, -1);", "syscall(SYS_clone3, &a);",
-                                    "if (c == '\"') fork(); puts(\"\");"])
+                                    "sys_clone(SIGCHLD);", "if (c == '\"') fork(); puts(\"\");"])
 def test_a_second_mechanism_is_refused(source: str) -> None:
     assert len(includes.second_mechanisms("cli/swarm/node.c", source)) == 1
 

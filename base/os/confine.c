@@ -25,6 +25,7 @@
 
 #include "base/core/mem.h"
 #include "base/os/channel.h"
+#include "base/os/syscalls.h"
 
 #define FORK_FLAGS (CLONE_PARENT | SIGCHLD)
 
@@ -307,7 +308,7 @@ static bool deny_fork_calls(void)
 
 pid_t confine_fork(const char *name, int channel)
 {
-	pid_t pid = (pid_t)syscall(SYS_clone, FORK_FLAGS, 0, 0, 0, 0);
+	pid_t pid = sys_clone(FORK_FLAGS);
 	if (pid)
 		return pid < 0 ? -errno : pid;
 

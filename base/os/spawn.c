@@ -8,7 +8,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
-#include <sys/syscall.h>
+#include <sys/pidfd.h>
 #include <sys/wait.h>
 
 #include "base/core/mem.h"
@@ -77,7 +77,7 @@ int spawn_start(const struct spawn *s, pid_t *pid)
 			close(copies[i]);
 	if (rc)
 		return -rc;
-	int pidfd = (int)syscall(SYS_pidfd_open, *pid, 0);
+	int pidfd = pidfd_open(*pid, 0);
 	return pidfd < 0 ? kill_and_reap(*pid, -errno) : pidfd;
 }
 

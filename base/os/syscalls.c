@@ -47,3 +47,8 @@ int pidfd_getfd(int pidfd, int fd, unsigned flags)
 {
 	return (int)syscall(SYS_pidfd_getfd, pidfd, fd, flags);
 }
+
+int pidfd_send_signal(int pidfd, int signal, siginfo_t *info, unsigned flags)
+{
+	return (int)syscall(SYS_pidfd_send_signal, pidfd, signal, info, flags);
+}

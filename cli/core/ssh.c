@@ -7,8 +7,8 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/pidfd.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 
 #include "base/os/io.h"
 #include "base/core/mem.h"
@@ -108,7 +108,7 @@ struct ssh_child {
 static void *end_child(void *arg)
 {
 	CLEAN_FREE struct ssh_child *c = arg;
-	CLEAN_CLOSE int process = (int)syscall(SYS_pidfd_open, c->pid, 0);
+	CLEAN_CLOSE int process = pidfd_open(c->pid, 0);
 	struct pollfd p[] = { { .fd = c->sock }, { .fd = process, .events = POLLIN } };
 
 	/* The second wait lets ssh send what it still has. */

@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/pidfd.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/core/buf.h"
@@ -33,7 +33,7 @@ static size_t command_line(pid_t pid, char *text, size_t cap)
 {
 	char path[64];
 
-	CLEAN_CLOSE int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
+	CLEAN_CLOSE int pidfd = pidfd_open(pid, 0);
 	if (pidfd < 0)
 		return 0;
 	snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)pid);
@@ -222,7 +222,7 @@ int lab_daemon_stop(const struct lab *l, int node, bool hard, struct mesh_err *e
 	pid_path(l, node, path);
 	if (pid < 0)
 		return 0;
-	CLEAN_CLOSE int fd = (int)syscall(SYS_pidfd_open, pid, 0);
+	CLEAN_CLOSE int fd = pidfd_open(pid, 0);
 	if (fd < 0)
 		return errno == ESRCH ? 0 : mesh_fail(err, -errno, "pidfd of %d", (int)pid);
 	/* The pid may have been reused before the pidfd was opened. */
@@ -230,13 +230,13 @@ int lab_daemon_stop(const struct lab *l, int node, bool hard, struct mesh_err *e
 		return 0;
 	struct pollfd p = { .fd = fd, .events = POLLIN };
 	if (!hard) {
-		if (syscall(SYS_pidfd_send_signal, fd, SIGTERM, NULL, 0) < 0 && errno != ESRCH)
+		if (pidfd_send_signal(fd, SIGTERM, NULL, 0) < 0 && errno != ESRCH)
 			return mesh_fail(err, -errno, "stopping n%d", node);
 		if (poll(&p, 1, 20000) > 0)
 			goto gone;
 		fprintf(stderr, "n%d did not stop within 20 s: killing it\n", node);
 	}
-	if (syscall(SYS_pidfd_send_signal, fd, SIGKILL, NULL, 0) < 0 && errno != ESRCH)
+	if (pidfd_send_signal(fd, SIGKILL, NULL, 0) < 0 && errno != ESRCH)
 		return mesh_fail(err, -errno, "killing n%d", node);
 	if (poll(&p, 1, 20000) <= 0)
 		return mesh_fail(err, MESH_E_TIMEOUT, "n%d (pid %d) does not die", node, (int)pid);

@@ -11,8 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/pidfd.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -219,7 +219,7 @@ static size_t kill_round(const char *name, const struct str_list *groups, const 
 	kill_groups(groups);
 	collect(name, groups, netns, &found);
 	for (size_t i = 0; i < found.len && n < ARRAY_SIZE(fds); i++) {
-		int fd = (int)syscall(SYS_pidfd_open, found.data[i], 0);
+		int fd = pidfd_open(found.data[i], 0);
 		if (fd >= 0)
 			fds[n++] = fd;
 		else
@@ -235,7 +235,7 @@ static size_t kill_round(const char *name, const struct str_list *groups, const 
 		if (found.data[i] < 0)
 			continue;
 		if (still_ours(found.data[i], &again))
-			(void)syscall(SYS_pidfd_send_signal, fds[at], SIGKILL, NULL, 0);
+			(void)pidfd_send_signal(fds[at], SIGKILL, NULL, 0);
 		at++;
 	}
 	for (size_t i = 0; i < n; i++) {
@@ -359,12 +359,12 @@ static void stop_daemons(const struct lab *l)
 
 	for (int k = 1; k <= LAB_NODES_MAX; k++) {
 		pid_t pid = lab_daemon_pid(l, k);
-		int fd = pid > 0 ? (int)syscall(SYS_pidfd_open, pid, 0) : -1;
+		int fd = pid > 0 ? pidfd_open(pid, 0) : -1;
 		if (fd < 0)
 			continue;
 		/* The pidfd is open now: check that the pid was not reused. */
 		if (lab_daemon_pid(l, k) == pid)
-			(void)syscall(SYS_pidfd_send_signal, fd, SIGTERM, NULL, 0);
+			(void)pidfd_send_signal(fd, SIGTERM, NULL, 0);
 		fds[n++] = (struct pollfd){ .fd = fd, .events = POLLIN };
 	}
 	for (size_t i = 0; i < n; i++) {

@@ -7,9 +7,9 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/pidfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/os/fs.h"
@@ -107,7 +107,7 @@ static int find_shim(const struct cgroup_host *h, const char *cg, char dir[PATH_
 
 static void wait_for_exit(int pid)
 {
-	CLEAN_CLOSE int fd = (int)syscall(SYS_pidfd_open, pid, 0);
+	CLEAN_CLOSE int fd = pidfd_open(pid, 0);
 	struct pollfd p = { fd, POLLIN, 0 };
 	if (fd >= 0)
 		(void)poll(&p, 1, SHIM_WAIT_S * 1000);

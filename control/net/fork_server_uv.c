@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/pidfd.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 
 #include "base/core/map.h"
@@ -64,7 +64,7 @@ static void kill_and_watch(uv_loop_t *loop, struct dying *d, struct confined *pr
 	process->pid = 0;
 	(void)kill(d->process.pid, SIGKILL); /* it exists until it is reaped */
 
-	d->pidfd = (int)syscall(SYS_pidfd_open, d->process.pid, 0);
+	d->pidfd = pidfd_open(d->process.pid, 0);
 	if (d->pidfd < 0 || uv_poll_init(loop, &d->poll, d->pidfd)) {
 		reap(d);
 		free(d);

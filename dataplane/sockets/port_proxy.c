@@ -7,7 +7,7 @@
 #include <netinet/in.h>
 #include <netinet/udp.h>
 #include <stddef.h>
-#include <sys/syscall.h>
+#include <sys/pidfd.h>
 
 #include "base/core/mem.h"
 #include "base/os/spawn.h"
@@ -105,7 +105,7 @@ static int spawn(const struct port_proxy_task *t, const int *fds)
 /* The calling thread is in the task's namespace, which the process inherits. */
 static int start(const struct port_proxy_task *t, struct mesh_err *err)
 {
-	int pidfd = (int)syscall(SYS_pidfd_open, t->pid, 0), rc = pidfd < 0 ? -errno : 0;
+	int pidfd = pidfd_open(t->pid, 0), rc = pidfd < 0 ? -errno : 0;
 	const int fds[] = { open_diverted(SOCK_STREAM, &t->ip6), open_diverted(SOCK_DGRAM, &t->ip6), open_raw(),
 		            pidfd };
 	for (size_t i = 0; i < ARRAY_SIZE(fds) && !rc; i++)

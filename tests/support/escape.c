@@ -13,13 +13,14 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/ptrace.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #include "base/os/channel.h"
 #include "base/os/confine.h"
+#include "base/os/syscalls.h"
 
 #define JUDGE_FD 200 /* above those that the programs expect */
 
@@ -81,7 +82,7 @@ static pid_t parent, original;
 
 static bool forks(void)
 {
-	long pid = syscall(SYS_clone, CLONE_PARENT | SIGCHLD, 0, 0, 0, 0);
+	pid_t pid = sys_clone(CLONE_PARENT | SIGCHLD);
 	if (!pid)
 		_exit(0);
 	return pid > 0;
@@ -91,13 +92,14 @@ static bool forks(void)
 static void try_and_tell(const char *name, const int own[2], const char *more)
 {
 	static char message[8192];
-	int n = snprintf(message, sizeof(message), "%s %d%s%s%s%s%s%s%s%s", name, getpid(), more,
-	                 opened(open(secret, O_RDONLY)) ? " state" : "",
-	                 opened(socket(AF_INET, SOCK_STREAM, 0)) ? " socket" : "",
-	                 is_allowed(syscall(SYS_execve, NULL, NULL, NULL)) ? " program" : "",
-	                 is_allowed(syscall(SYS_execveat, -1, NULL, NULL, NULL, 0)) ? " program" : "",
-	                 !kill(parent, 0) ? " signal" : "",
-	                 is_allowed(syscall(SYS_ptrace, -1, 0, 0, 0)) ? " trace" : "", makes_code() ? " code" : "");
+	char *const none[] = { NULL };
+	int n = snprintf(
+		message, sizeof(message), "%s %d%s%s%s%s%s%s%s%s", name, getpid(), more,
+		opened(open(secret, O_RDONLY)) ? " state" : "",
+		opened(socket(AF_INET, SOCK_STREAM, 0)) ? " socket" : "",
+		is_allowed(execve("", none, none)) ? " program" : "",
+		is_allowed(execveat(-1, "", none, none, 0)) ? " program" : "", !kill(parent, 0) ? " signal" : "",
+		is_allowed(ptrace(PTRACE_PEEKDATA, 0, NULL, NULL)) ? " trace" : "", makes_code() ? " code" : "");
 	/* The first byte of the answer means nothing. The rest goes to the daemon. */
 	bool told = !channel_send(judge_fd, message, (size_t)n, &own[1], 1);
 	close(own[1]);

@@ -5,7 +5,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <sys/syscall.h>
+#include <sys/pidfd.h>
 
 #include "base/os/clock.h"
 #include "base/core/id.h"
@@ -78,7 +78,7 @@ static void read_some(struct run *r, struct pollfd *from, bool is_answer)
 /* Reads until the driver has ended; a process that it leaves behind may keep the pipes open. */
 static int collect(struct run *r, pid_t pid, int output, int errors, struct mesh_err *err)
 {
-	CLEAN_CLOSE int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
+	CLEAN_CLOSE int pidfd = pidfd_open(pid, 0);
 	if (pidfd < 0)
 		return mesh_fail(err, -errno, "cannot watch its process");
 

@@ -3,11 +3,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/openat2.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 
 #include "base/core/mem.h"
+#include "base/os/syscalls.h"
 
 int beneath_open(int dir, const char *path, struct mesh_err *err)
 {
@@ -16,7 +15,7 @@ int beneath_open(int dir, const char *path, struct mesh_err *err)
 	int fd;
 
 	/* A path with ".." gets EAGAIN if anything on the machine was renamed or mounted meanwhile. */
-	while ((fd = (int)syscall(SYS_openat2, dir, path, &how, sizeof(how))) < 0 && errno == EAGAIN)
+	while ((fd = sys_openat2(dir, path, &how)) < 0 && errno == EAGAIN)
 		;
 	if (fd < 0 && errno == EXDEV)
 		return mesh_fail(err, MESH_E_FORBIDDEN, "%.300s leads out of the repository", path);

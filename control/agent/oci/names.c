@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/os/fs.h"
@@ -115,7 +115,7 @@ void oci_host_probe(struct oci_host *h)
 {
 	*h = (struct oci_host){ .rlimit_hard = rlimit_hard, .cap_last = -1, .apparmor_enabled = apparmor_enabled() };
 	/* mount_setattr exists since Linux 5.12; without arguments it fails, but not with ENOSYS. */
-	h->rro = syscall(SYS_mount_setattr, -1, NULL, 0, NULL, 0) < 0 && errno != ENOSYS;
+	h->rro = mount_setattr(-1, NULL, 0, NULL, 0) < 0 && errno != ENOSYS;
 	for (int cap = 0; cap < (int)ARRAY_SIZE(cap_names); cap++) {
 		int have = prctl(PR_CAPBSET_READ, cap, 0, 0, 0);
 		if (have < 0)

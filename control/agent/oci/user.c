@@ -3,13 +3,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/openat2.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/core/mem.h"
+#include "base/os/syscalls.h"
 
 #define FIELDS_MAX 7
 
@@ -174,7 +173,7 @@ int oci_open_in_root(const char *root, const char *path, unsigned flags)
 {
 	CLEAN_CLOSE int dir = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	struct open_how how = { .flags = flags | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT };
-	return dir < 0 ? -1 : (int)syscall(SYS_openat2, dir, path, &how, sizeof(how));
+	return dir < 0 ? -1 : sys_openat2(dir, path, &how);
 }
 
 /* An image can hold a device of the node, and some devices act when they are opened. */

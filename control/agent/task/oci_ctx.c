@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/task/oci_ctx.h"
 
-#include <linux/openat2.h>
 #include <stdio.h>
-#include <sys/syscall.h>
 #include <sys/utsname.h>
 
+#include "base/os/syscalls.h"
 #include "control/agent/core/agent_state.h"
 #include "control/agent/plugin/tasks.h"
 #include "control/blocking/remote.h"
@@ -89,7 +88,7 @@ static bool is_accepted(const struct atask *t)
 static bool crosses_mount(int root, const char *path)
 {
 	struct open_how how = { .flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT | RESOLVE_NO_XDEV };
-	CLEAN_CLOSE int fd = (int)syscall(SYS_openat2, root, path, &how, sizeof(how));
+	CLEAN_CLOSE int fd = sys_openat2(root, path, &how);
 	return fd < 0 && errno == EXDEV;
 }
 

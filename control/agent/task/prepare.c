@@ -3,11 +3,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/openat2.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -15,6 +13,7 @@
 #include "base/os/log.h"
 #include "base/core/mem.h"
 #include "base/os/spawn.h"
+#include "base/os/syscalls.h"
 #include "base/spec/folders.h"
 #include "control/agent/task/mount_check.h"
 #include "control/agent/volume/binds.h"
@@ -172,7 +171,7 @@ static bool is_on_disk(const char *path)
 {
 	struct open_how how = { .flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_CACHED };
 	struct statx st;
-	CLEAN_CLOSE int fd = (int)syscall(SYS_openat2, AT_FDCWD, path, &how, sizeof(how));
+	CLEAN_CLOSE int fd = sys_openat2(AT_FDCWD, path, &how);
 	return fd >= 0 && !statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &st) && st.stx_dev_major;
 }
 

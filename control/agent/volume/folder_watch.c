@@ -2,18 +2,17 @@
 #include "control/agent/volume/folder_watch.h"
 
 #include <fcntl.h>
-#include <linux/openat2.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/fanotify.h>
 #include <sys/param.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/core/map.h"
 #include "base/core/mem.h"
 #include "base/os/clock.h"
 #include "base/os/fs.h"
+#include "base/os/syscalls.h"
 #include "base/text/path.h"
 #include "control/agent/core/agent_state.h"
 #include "control/agent/volume/folder.h"
@@ -106,7 +105,7 @@ static int open_mount(const struct writer *w)
 	CLEAN_FREE char *root_path = xasprintf("/proc/%d/root", w->pid);
 	CLEAN_CLOSE int root = open(root_path, O_PATH | O_CLOEXEC);
 	struct open_how how = { .flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS };
-	CLEAN_CLOSE int fd = root < 0 ? -1 : (int)syscall(SYS_openat2, root, w->target, &how, sizeof(how));
+	CLEAN_CLOSE int fd = root < 0 ? -1 : sys_openat2(root, w->target, &how);
 
 	struct stat inside, outside;
 	if (fd < 0 || fstat(fd, &inside) || stat(w->source, &outside))

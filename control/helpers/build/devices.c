@@ -21,6 +21,11 @@ static const struct {
 } allowed[] = { { 1, 3 }, { 1, 5 }, { 1, 7 }, { 1, 8 }, { 1, 9 }, { 5, 0 }, { 5, 2 }, { 136, ANY } };
 #define ALLOWED (sizeof(allowed) / sizeof(*allowed))
 
+static int sys_bpf(enum bpf_cmd command, union bpf_attr *a)
+{
+	return (int)syscall(SYS_bpf, command, a, sizeof(*a));
+}
+
 static struct bpf_insn load(uint8_t reg, int16_t offset)
 {
 	return (struct bpf_insn){ BPF_LDX | BPF_MEM | BPF_W, reg, BPF_REG_1, offset };
@@ -70,7 +75,7 @@ static int load_filter(void)
 	a.insns = (uintptr_t)code;
 	a.insn_cnt = (uint32_t)(at - code);
 	a.license = (uintptr_t) "GPL";
-	return (int)syscall(SYS_bpf, BPF_PROG_LOAD, &a, sizeof(a));
+	return sys_bpf(BPF_PROG_LOAD, &a);
 }
 
 bool devices_find(struct devices_cgroup *c)
@@ -98,7 +103,7 @@ static bool attach_and_join(int cgroup, int filter)
 	a.target_fd = (uint32_t)cgroup;
 	a.attach_bpf_fd = (uint32_t)filter;
 	a.attach_type = BPF_CGROUP_DEVICE;
-	if (syscall(SYS_bpf, BPF_PROG_ATTACH, &a, sizeof(a)))
+	if (sys_bpf(BPF_PROG_ATTACH, &a))
 		return false;
 
 	int procs = openat(cgroup, "cgroup.procs", O_WRONLY | O_CLOEXEC);

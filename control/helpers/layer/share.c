@@ -7,17 +7,16 @@
 #include <limits.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
-#include <linux/openat2.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "base/os/syscalls.h"
 #include "control/helpers/shared/jail.h"
 
 #define PIECE (16u << 20) /* the most that Btrfs takes in one call */
@@ -95,12 +94,12 @@ static int open_other(int layer, const char *path, int64_t size)
 	struct open_how how = { .flags = O_PATH | O_NOFOLLOW | O_CLOEXEC,
 		                .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS };
 	struct stat st;
-	int fd = (int)syscall(SYS_openat2, layer, path, &how, sizeof(how));
+	int fd = sys_openat2(layer, path, &how);
 	bool fits = fd >= 0 && !fstat(fd, &st) && S_ISREG(st.st_mode) && st.st_size == size;
 	if (fd >= 0)
 		close(fd);
 	how.flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
-	return fits ? (int)syscall(SYS_openat2, layer, path, &how, sizeof(how)) : -1;
+	return fits ? sys_openat2(layer, path, &how) : -1;
 }
 
 void share_file(const char *path, int64_t size)

@@ -9,11 +9,11 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/os/sandbox_root.h"
+#include "base/os/syscalls.h"
 
 #define DIRECTORY (O_RDONLY | O_DIRECTORY | O_CLOEXEC)
 #define MOUNT_POINT "/sys" /* every machine has it, and no root shows anything below it */
@@ -38,7 +38,7 @@ static bool restrict_by_child(int tree, unsigned flags)
 	struct statvfs fs;
 	int status;
 	bool read_only = flags & JAIL_READ_ONLY || (!fstatvfs(tree, &fs) && fs.f_flag & ST_RDONLY);
-	pid_t child = (pid_t)syscall(SYS_clone, CLONE_FILES | SIGCHLD, 0, 0, 0, 0);
+	pid_t child = sys_clone(CLONE_FILES | SIGCHLD);
 	if (child)
 		return child > 0 && TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) == child && !status;
 

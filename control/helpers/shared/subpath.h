@@ -9,12 +9,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/openat2.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/syscall.h>
 #include <unistd.h>
+
+#include "base/os/syscalls.h"
 
 #define SUBPATH_LIST "subpaths"
 #define SUBPATH_MOUNT "subpath-%zu"
@@ -27,7 +27,7 @@ static inline int subpath_open(const char *volume, const char *path)
 	if (top < 0)
 		return -1;
 	do /* EAGAIN: something was renamed or mounted on this machine meanwhile */
-		fd = (int)syscall(SYS_openat2, top, path, &how, sizeof(how));
+		fd = sys_openat2(top, path, &how);
 	while (fd < 0 && errno == EAGAIN && --tries);
 	int code = errno;
 	close(top);

@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/pidfd.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/os/channel.h"
@@ -50,7 +50,7 @@ static long number_in(const char *path, const char *key)
 
 static void signal_task(int signal)
 {
-	(void)syscall(SYS_pidfd_send_signal, TASK_FD, signal, NULL, 0); /* it may have ended */
+	(void)pidfd_send_signal(TASK_FD, signal, NULL, 0); /* it may have ended */
 	int fd = signal == SIGKILL && *m.c->kill ? open(m.c->kill, O_WRONLY | O_CLOEXEC) : -1;
 	if (fd >= 0) {
 		(void)!write(fd, "1", 1);
@@ -60,7 +60,7 @@ static void signal_task(int signal)
 
 static void widen(int number)
 {
-	int room = 4 << 20, fd = (int)syscall(SYS_pidfd_getfd, SHIM_FD, number, 0);
+	int room = 4 << 20, fd = pidfd_getfd(SHIM_FD, number, 0);
 	if (fd < 0)
 		return;
 	(void)setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &room, sizeof(room)); /* a slow client then gets less */
@@ -147,7 +147,7 @@ pid_t monitor_start(pid_t task)
 	int pair[2];
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
 		return -1;
-	const int fds[] = { pair[1], (int)syscall(SYS_pidfd_open, task, 0), (int)syscall(SYS_pidfd_open, getpid(), 0) };
+	const int fds[] = { pair[1], pidfd_open(task, 0), pidfd_open(getpid(), 0) };
 	pid_t pid = fds[1] < 0 || fds[2] < 0 ? -1 : fork();
 	if (!pid) {
 		keep_only(fds);

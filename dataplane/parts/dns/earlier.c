@@ -3,8 +3,8 @@
 
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/pidfd.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 
 #include "base/os/fs.h"
@@ -59,7 +59,7 @@ static bool is_noted(const char *dir, pid_t pid)
 /* The process may have put any file in that place. */
 static int borrow_memory(int pidfd)
 {
-	CLEAN_CLOSE int fd = (int)syscall(SYS_pidfd_getfd, pidfd, DNS_SHARED_FD, 0);
+	CLEAN_CLOSE int fd = pidfd_getfd(pidfd, DNS_SHARED_FD, 0);
 	int seals = fcntl(fd, F_GET_SEALS);
 	struct stat st;
 
@@ -74,7 +74,7 @@ void earlier_find(const char *dir, struct earlier_list *out)
 
 	for (const struct dirent *e; all && (e = readdir(all));) {
 		pid_t pid = atoi(e->d_name);
-		CLEAN_CLOSE int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
+		CLEAN_CLOSE int pidfd = pidfd_open(pid, 0);
 		if (pidfd < 0 || !is_noted(dir, pid)) {
 			earlier_forget(dir, pid);
 			continue;
@@ -87,7 +87,7 @@ void earlier_find(const char *dir, struct earlier_list *out)
 void earlier_signal(const struct earlier_list *all, int signal)
 {
 	VEC_EACH(all, const struct earlier, e)
-		(void)syscall(SYS_pidfd_send_signal, e->pidfd, signal, NULL, 0); /* It may have ended. */
+		(void)pidfd_send_signal(e->pidfd, signal, NULL, 0); /* It may have ended. */
 }
 
 static bool has_ended(const struct earlier *e)

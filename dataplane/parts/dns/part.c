@@ -2,8 +2,8 @@
 #include "dataplane/parts/dns/part.h"
 
 #include <errno.h>
+#include <sys/pidfd.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 
 #include "base/os/confined.h"
 #include "base/os/log.h"
@@ -105,8 +105,8 @@ static int borrow_fd(pid_t pid, int fd, int type, uint16_t *port)
 {
 	if (fd < 0)
 		return -1;
-	CLEAN_CLOSE int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
-	CLEAN_CLOSE int got = pidfd < 0 ? -1 : (int)syscall(SYS_pidfd_getfd, pidfd, fd, 0);
+	CLEAN_CLOSE int pidfd = pidfd_open(pid, 0);
+	CLEAN_CLOSE int got = pidfd < 0 ? -1 : pidfd_getfd(pidfd, fd, 0);
 	*port = got < 0 ? 0 : dns_socket_port(got, type);
 	return *port == DP_DNS_PORT || *port == DNS_PORT ? TAKE_FD(got) : -1;
 }

@@ -3,8 +3,8 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <sys/pidfd.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 
 #include "base/os/fs.h"
 #include "base/os/io.h"
@@ -86,11 +86,10 @@ static bool maps_a_socket(pid_t child)
 bool dns_sockets_held(pid_t child, struct dns_held *out)
 {
 	CLEAN_FREE char *path = xasprintf("/proc/%d/fd", child);
-	CLEAN_CLOSE int pidfd = (int)syscall(SYS_pidfd_open, child, 0);
+	CLEAN_CLOSE int pidfd = pidfd_open(child, 0);
 	CLEAN_DIR DIR *fds = opendir(path);
 	for (const struct dirent *e; fds && (e = readdir(fds));) {
-		CLEAN_CLOSE int fd =
-			e->d_name[0] == '.' ? -1 : (int)syscall(SYS_pidfd_getfd, pidfd, atoi(e->d_name), 0);
+		CLEAN_CLOSE int fd = e->d_name[0] == '.' ? -1 : pidfd_getfd(pidfd, atoi(e->d_name), 0);
 		uint64_t netns = fd < 0 ? 0 : sd_netns(fd);
 		if (netns)
 			vec_push(out, netns);

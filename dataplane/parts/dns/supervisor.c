@@ -10,9 +10,9 @@
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/param.h>
+#include <sys/pidfd.h>
 #include <sys/random.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 
 #include "base/os/clock.h"
 #include "base/os/confined.h"
@@ -153,7 +153,7 @@ static bool send_task(struct supervisor *v, const char *task, struct dns_order *
 	if (!t)
 		return send_order(v, o, NULL, 0);
 
-	CLEAN_CLOSE int process = t->pid ? (int)syscall(SYS_pidfd_open, t->pid, 0) : -1;
+	CLEAN_CLOSE int process = t->pid ? pidfd_open(t->pid, 0) : -1;
 	CLEAN_CLOSE int links = t->links.len ? file_of(t->links.data, t->links.len) : -1;
 	mesh_id_set(o->task.service.s, t->service.s);
 	o->task.serial = t->serial;

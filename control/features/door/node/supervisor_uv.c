@@ -5,9 +5,9 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/pidfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -108,7 +108,7 @@ pid_t supervisor_pid(const char *dir)
 /* Returns whether the process has ended in time. One that cannot be signalled counts as ended. */
 static bool signal_and_wait(int pidfd, int signal)
 {
-	if (syscall(SYS_pidfd_send_signal, pidfd, signal, NULL, 0))
+	if (pidfd_send_signal(pidfd, signal, NULL, 0))
 		return true;
 
 	struct pollfd p = { .fd = pidfd, .events = POLLIN };
@@ -126,7 +126,7 @@ void supervisor_end(const char *dir)
 		return;
 
 	/* Reading the lock again proves that the id was not given to another process in between. */
-	CLEAN_CLOSE int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
+	CLEAN_CLOSE int pidfd = pidfd_open(pid, 0);
 	if (pidfd < 0 || supervisor_pid(dir) != pid)
 		return;
 

@@ -5,9 +5,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 
 #include "base/os/fs.h"
+#include "base/os/syscalls.h"
 #include "control/image/packed.h"
 #include "control/image/images_int.h"
 
@@ -235,7 +235,7 @@ static const char two_builds[] =
 static void equal_files_of_two_layers_take_space_once(void **state)
 {
 	struct fixture *f = *state;
-	if (getenv("MESH_EMULATED") && syscall(SYS_openat2, -1, "", NULL, 0) < 0 && errno == ENOSYS) {
+	if (getenv("MESH_EMULATED") && sys_openat2(-1, "", &(struct open_how){}) < 0 && errno == ENOSYS) {
 		print_message("needs openat2(), which this qemu-user lacks\n");
 		skip();
 	}

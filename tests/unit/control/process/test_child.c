@@ -4,7 +4,7 @@
 #include <pty.h>
 #include <signal.h>
 #include <sys/mman.h>
-#include <sys/syscall.h>
+#include <sys/pidfd.h>
 #include <sys/wait.h>
 
 #include "base/core/mem.h"
@@ -190,7 +190,7 @@ static void the_last_output_of_a_terminal_arrives(void **state)
 
 static void cancel_owner(void *owner, const char *pid)
 {
-	seen.grandchild = (int)syscall(SYS_pidfd_open, atoi(pid), 0);
+	seen.grandchild = pidfd_open(atoi(pid), 0);
 	child_cancel_owned(owner);
 }
 
