@@ -479,8 +479,6 @@ static size_t entries_of(const char *dir, const char *name, bool add)
 	    (m.type == BPF_MAP_TYPE_HASH || m.type == BPF_MAP_TYPE_LRU_HASH || m.type == BPF_MAP_TYPE_LPM_TRIE)) {
 		CLEAN_FREE void *value = xcalloc(1, m.value_size);
 		assert_true(m.key_size <= sizeof(key));
-		if (streq(name, "socks")) /* the other kinds move to "udp_socks" */
-			((struct abi_sock_key *)key)->kind = SOCK_PEER;
 		assert_int_equal(add ? bpf_map_update_elem(m.fd, key, value, BPF_ANY) : 0, 0);
 		OK(lmap_each(&m, &MAP_WALK, count_entry, &n));
 	}

@@ -375,7 +375,6 @@ static void fill_nodes(struct ebpf *e)
 	for (; bpf_map_get_next_key(e->nodes.fd, first ? NULL : &key, &next) == 0; key = next, first = false) {
 		if (bpf_map_lookup_elem(e->nodes.fd, &next, &v))
 			continue;
-		v.addr = next.w[3]; /* older layouts have no such field */
 		know_node(e, next.w[3], &v);
 	}
 }

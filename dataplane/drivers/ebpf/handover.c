@@ -169,9 +169,6 @@ static int take_runtime(struct ebpf *h, const char *old, const struct btf *now)
 	memcpy(rt.shares, h->runtime->shares, sizeof(rt.shares));
 	rt.flows_size = h->runtime->flows_size;
 	rt.flows_limit = h->runtime->flows_limit;
-	/* The flows that are taken over have these names. Layout 18 had none. */
-	if (!rt.names[0])
-		memcpy(rt.names, h->runtime->names, sizeof(rt.names));
 	*h->runtime = rt;
 	return 0;
 }
@@ -195,10 +192,10 @@ static void take_notes(struct ebpf *h, const char *old, const char *new)
 
 /* ---- the programs ---- */
 
-/* As ebpf_map_dir() names them; some older builds add the size of their tables. */
+/* ebpf_map_dir() makes these names. */
 static bool is_map_dir(const char *name)
 {
-	return strncmp(name, "maps", 4) == 0 && name[4] && !name[4 + strspn(name + 4, "_0123456789")];
+	return strncmp(name, "maps", 4) == 0 && name[4] && !name[4 + strspn(name + 4, "0123456789")];
 }
 
 /* NULL when there are no maps but ours; the caller frees. */

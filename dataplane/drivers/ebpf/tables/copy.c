@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 /* Copies the hash maps of another layout into ours, from pin to pin. */
 #include <errno.h>
-#include <netinet/in.h>
 
 #include <bpf/bpf.h>
 
@@ -24,12 +23,10 @@ struct copy {
 	unsigned table;
 	int64_t now;
 	struct lmap from, to;
-	struct lmap udp; /* with has_udp: the new table for the entries about UDP */
-	bool has_udp;
 	struct map_walk *walk;
 	struct conversion keys, values;
 	struct {
-		uint32_t proto, key_service, backend, service, seen_ns;
+		uint32_t key_service, backend, service, seen_ns;
 	} at;
 
 	uint8_t *batch_keys, *batch_values; /* The next entry is converted behind those that wait. */
@@ -71,14 +68,6 @@ static bool is_younger(const struct copy *c, const uint8_t *value)
 	return a > b;
 }
 
-/* Up to layout 23, both protocols shared their tables. */
-static bool is_udp(const struct copy *c, const uint8_t *key)
-{
-	if (c->at.proto != NO_FIELD)
-		return key[c->at.proto] == IPPROTO_UDP;
-	return ((const struct abi_sock_key *)key)->kind != SOCK_PEER;
-}
-
 /* No ring of the new maps has the key of a closed connection, so it is copied only for its last packets. */
 static bool has_ended(const struct copy *c, const struct lifetime_entry *x)
 {
@@ -98,9 +87,9 @@ static bool was_copied(const struct copy *c, const struct lifetime_entry *x)
 }
 
 /* The new table may be smaller, and full: copy_map() logs that. */
-static void put(struct copy *c, int fd, const void *key, const void *value)
+static void put(struct copy *c, const void *key, const void *value)
 {
-	if (bpf_map_update_elem(fd, key, value, BPF_ANY))
+	if (bpf_map_update_elem(c->to.fd, key, value, BPF_ANY))
 		c->lost++;
 	else
 		c->written++;
@@ -114,7 +103,7 @@ static void flush(struct copy *c)
 		c->written += n;
 	else
 		for (size_t i = 0; i < c->waiting; i++)
-			put(c, c->to.fd, c->batch_keys + i * c->to.key_size, c->batch_values + i * c->to.value_size);
+			put(c, c->batch_keys + i * c->to.key_size, c->batch_values + i * c->to.value_size);
 	c->waiting = 0;
 }
 
@@ -135,13 +124,11 @@ static void copy_entry(void *arg, const void *old_key, const void *old_value)
 	renumber_at(value, c->at.backend, r->backend, r->n_backends);
 	renumber_at(value, c->at.service, r->service, r->n_services);
 
-	int fd = c->has_udp && is_udp(c, key) ? c->udp.fd : c->to.fd;
-
-	if (c->pass->empty && fd == c->to.fd) {
+	if (c->pass->empty) {
 		if (!has_ended(c, &x) && ++c->waiting == BATCH)
 			flush(c);
-	} else if (bpf_map_lookup_elem(fd, key, c->there) ? !has_ended(c, &x) : is_younger(c, value)) {
-		put(c, fd, key, value);
+	} else if (bpf_map_lookup_elem(c->to.fd, key, c->there) ? !has_ended(c, &x) : is_younger(c, value)) {
+		put(c, key, value);
 	}
 }
 
@@ -179,7 +166,6 @@ static int copy_entries(struct copy *c)
 {
 	int rc = conversion_init(&c->keys, c->from.key, c->to.key);
 
-	c->at.proto = offset_of(c->to.key, "proto", 1);
 	c->at.key_service = offset_of(c->to.key, "service", sizeof(uint32_t));
 	c->at.backend = offset_of(c->to.value, "backend", sizeof(uint32_t));
 	c->at.service = offset_of(c->to.value, "service", sizeof(uint32_t));
@@ -194,11 +180,9 @@ static int copy_entries(struct copy *c)
 
 static int copy_map(struct copying *pass, const char *name, unsigned table)
 {
-	CLEAN_FREE char *udp = xasprintf("udp_%s", name);
 	struct copy c = { pass, table, clock_mono_ns(), .walk = &MAP_WALK };
 	int rc = lmap_open(&c.from, pass->old, name, NULL), to = lmap_open(&c.to, pass->new, name, NULL);
 
-	c.has_udp = !lmap_open(&c.udp, pass->new, udp, NULL);
 	rc = rc ? rc : to;
 	rc = rc ? rc : copy_entries(&c);
 	pass->n += c.written;
@@ -208,7 +192,6 @@ static int copy_map(struct copying *pass, const char *name, unsigned table)
 		log_warn("hand-over map=%s lost=%zu error=%s", name, c.lost, mesh_code_text(rc));
 	lmap_close(&c.from);
 	lmap_close(&c.to);
-	lmap_close(&c.udp);
 	return rc;
 }
 
