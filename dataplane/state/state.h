@@ -40,7 +40,7 @@ struct dp_node {
 	char *addr;             /* underlay address text */
 	struct bytes wireguard; /* public key of the device that encrypts; empty: the node cannot */
 	struct bytes second;    /* of the second one, while keys are renewed (rekey.h) */
-	uint32_t turn, step;    /* of that; step: one more, and 0 for a release that cannot */
+	uint32_t turn, step;    /* of that; step: one more, and 0 for a node without keys */
 	struct bytes hello_key; /* public, for paths through NAT (dataplane/parts/nat/hello.h) */
 	struct bytes secret;    /* of the hellos with this node; the receiving node derives it from hello_key */
 	bool missed;            /* the leader does not hear it, and wants to know whether it answers probes */

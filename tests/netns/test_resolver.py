@@ -207,28 +207,6 @@ def test_no_lookup_is_lost_while_the_daemon_restarts(site: Site, how: int) -> No
     assert sorted(site.processes().values()) == sorted(before.values()) == ["mesh-dns", "mesh-dns-socket"]
 
 
-def test_without_a_daemon_it_ends_when_another_resolver_reads_its_sockets(network: Network) -> None:
-    """The next daemon does not find it, as one of 0.4.0 would not."""
-    n1, _, client = network.lan(1)
-    cluster = network.cluster({n1: N1}, driver="nft")
-    alone = Site(cluster, n1, NameServer(client, FIRST), NameServer(n1, "127.0.0.1"), cluster.service("app", n1))
-    knowing(alone.second)
-    before = alone.processes()
-
-    n1.stop()
-    notes = list(n1.folder.glob("run/**/resolver/[0-9]*"))
-    assert notes
-    for note in notes:
-        note.unlink()
-    n1.start(driver="nft")
-
-    def has_ended() -> bool:
-        assert all(ask(alone.app, "api.pay.test") == 1 for _ in range(50))
-        return not before.keys() & alone.processes().keys()
-
-    wait_for(has_ended, 30, "the earlier resolver to end")
-
-
 def test_without_a_daemon_it_ends_with_its_last_task(network: Network) -> None:
     n1, _, client = network.lan(1)
     cluster = network.cluster({n1: N1}, driver="nft")

@@ -116,7 +116,7 @@ def test_bulk_tcp_takes_the_shortcut_on_every_path(site: Site, checked: bool) ->
 
 def test_inspect_and_trace_show_the_way(site: Site) -> None:
     site.cluster.wait_bulk_tcp(site.n1, "n2")
-    assert ("Bulk TCP:\t\ttunnel to n2: the nft driver or an older meshd runs there; shortcut to the other nodes: the link does not segment tunnels\n"
+    assert ("Bulk TCP:\t\ttunnel to n2: the nft driver runs there; shortcut to the other nodes: the link does not segment tunnels\n"
             in site.n1.meshctl("node", "inspect", "--pretty", "n1").stdout)
     with site.connection(site.here, site.there.address("net")) as (near, far), ThreadPoolExecutor(1) as pool:
         wait_shortcut(site.n3, near, far)

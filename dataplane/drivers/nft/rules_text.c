@@ -266,9 +266,6 @@ static void fill(const struct rules_in *in, const struct rules *r, const struct 
 	struct rules_table at = rules_table(in->mark, in->six);
 	const char *table = at.s;
 	buf_printf(out, "add table %s\nflush table %s\n", table, table);
-	/* Earlier releases have this set without intervals, and the kernel changes the flags of no set. */
-	if (found->chains.count)
-		buf_printf(out, "delete set %s addrs\n", table);
 	rules_base_text(in, out);
 	const char *set;
 	for (size_t i = 0; (set = rules_listed(i)); i++)

@@ -112,8 +112,8 @@ static int borrow_fd(pid_t pid, int fd, int type, uint16_t *port)
 }
 
 /*
- * Gets the shim's sockets. True if queries to port 53 reach them: because they are bound there, as older builds did, or
- * by a redirect.
+ * Gets the shim's sockets. True if queries to port 53 reach them: because they are bound there, as by a shim from before 0.5.0
+ * that still runs, or by a redirect.
  */
 static bool borrow_sockets(struct node *node, const struct dp_attach *a, int *udp, int *tcp)
 {

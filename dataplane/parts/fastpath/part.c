@@ -355,7 +355,7 @@ static void on_remove(void *arg)
 	(void)nft_discard(self->node->nfnl, "netdev", name); /* it may be gone already */
 }
 
-/* Without a daemon nobody would notice a new firewall, and an older version would leave the table as it is. */
+/* Without a daemon nobody would notice a new firewall. */
 static void on_close(void *arg)
 {
 	struct fastpath_part *self = arg;

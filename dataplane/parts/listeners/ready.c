@@ -31,8 +31,8 @@ void listeners_add(struct dp_listeners *l, int protocol, uint16_t port)
 }
 
 /*
- * An awaited port that the kernel may have chosen is another one in each task. Nodes of earlier releases report that of
- * mesh-proxy as the program's.
+ * An awaited port that the kernel may have chosen is another one in each task. The stored status of a task that
+ * began before 0.5.0 may have the port of mesh-proxy as the program's.
  */
 static bool is_heard(const struct dp_listeners *l, const struct dp_port *p)
 {

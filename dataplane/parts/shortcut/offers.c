@@ -321,7 +321,7 @@ static void put_way(struct buf *out, enum way way, struct str_list *names, const
 		[WAY_SHORTCUT] = "the link does not segment tunnels",
 		[WAY_UNTESTED] = "no answer to a probe yet",
 		[WAY_BLOCKED] = "a firewall drops or changes TCP to port",
-		[WAY_UNABLE] = "the nft driver or an older meshd runs there",
+		[WAY_UNABLE] = "the nft driver runs there",
 		[WAY_REFUSED] = "--tcp-shortcut is off there, or IPsec is on",
 		[WAY_OFFLOADED] = "the link segments tunnels",
 		[WAY_DEVICE] = "the route needs the VXLAN device",

@@ -14,11 +14,9 @@ bool rekey_due(const struct rekey *r, int64_t lifetime, uint64_t salt, int64_t n
 #define LEADS (AT(REKEY_READY) | AT(REKEY_AWAY) | AT(REKEY_DONE))
 #define ENDS (AT(REKEY_BACK) | AT(REKEY_REST))
 
-/* Does it exchange packets with this node? One of an old release keeps a turn from going on, but only before it matters. */
+/* Does it exchange packets with this node? */
 static bool counts(const struct rekey *r, const struct rekey_peer *p, int64_t now)
 {
-	if (p->old)
-		return r->at.step == REKEY_READY;
 	return p->agreed[0] || p->agreed[1] || (r->at.step == REKEY_READY && now - r->since < PATIENCE_S);
 }
 
@@ -38,8 +36,8 @@ static bool all_at(const struct rekey *r, const struct rekey_peers *peers, unsig
 {
 	for (size_t i = 0; i < peers->len; i++) {
 		const struct rekey_peer *p = &peers->data[i];
-		if (counts(r, p, now) && (p->old || p->at.turn != r->at.turn || !(AT(p->at.step) & steps) ||
-		                          (device >= 0 && !p->agreed[device])))
+		if (counts(r, p, now) &&
+		    (p->at.turn != r->at.turn || !(AT(p->at.step) & steps) || (device >= 0 && !p->agreed[device])))
 			return false;
 	}
 	return true;
@@ -52,7 +50,7 @@ static uint32_t last_turn(const struct rekey *r, const struct rekey_peers *peers
 	uint32_t last = 0;
 	for (size_t i = 0; i < peers->len; i++) {
 		const struct rekey_peer *p = &peers->data[i];
-		if (!p->old && (everybody || counts(r, p, now)) && AT(p->at.step) & steps && p->at.turn > last)
+		if ((everybody || counts(r, p, now)) && AT(p->at.step) & steps && p->at.turn > last)
 			last = p->at.turn;
 	}
 	return last;
@@ -68,8 +66,6 @@ static struct rekey_at rest(const struct rekey *r, bool due, const struct rekey_
 {
 	struct rekey_at at = r->at;
 	uint32_t over = last_turn(r, peers, ENDS, true, now);
-	for (size_t i = 0; i < peers->len; i++)
-		due = due && !peers->data[i].old;
 	if (over > at.turn)
 		at.turn = over;
 	else if (due || any_at(r, peers, AT(REKEY_READY) | AT(REKEY_AWAY), now)) /* it comes too late for this turn */

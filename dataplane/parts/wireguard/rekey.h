@@ -23,7 +23,6 @@ struct rekey_at {
 /* Another node. */
 struct rekey_peer {
 	struct rekey_at at; /* as it last said */
-	bool old;           /* its release knows no second device */
 	bool agreed[2];     /* it has answered by the first or second device within the last minutes */
 };
 struct rekey_peers VEC(struct rekey_peer);

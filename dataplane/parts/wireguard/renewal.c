@@ -151,7 +151,7 @@ static void look(struct wireguard_part *self, struct rekey_peers *out)
 		const struct dp_node *n = e->value;
 		if (ID_EQ(n->id, self->node->desired.self) || n->wireguard.n != WG_KEY)
 			continue;
-		struct rekey_peer p = { .old = !n->step, .at = { n->turn, n->step ? n->step - 1 : 0 } };
+		struct rekey_peer p = { .at = { n->turn, n->step ? n->step - 1 : 0 } };
 		p.agreed[0] = has_agreed(self, 0, &have[0].peers, &n->wireguard, now);
 		p.agreed[1] = has_agreed(self, 1, &have[1].peers, &n->second, now);
 		vec_push(out, p);

@@ -16,11 +16,10 @@
 
 struct said { /* by a node about itself */
 	struct rekey_at at;
-	bool old;
 	int key[2]; /* 0: no such device */
 };
 struct node {
-	bool on, daemon, old;
+	bool on, daemon;
 	bool news; /* its daemon has heard of the others since its start */
 	struct rekey r;
 	int key[2];
@@ -65,7 +64,7 @@ static void send_all(struct world *w)
 
 static void speak(struct node *n)
 {
-	n->says = (struct said){ n->r.at, n->old, { n->key[0], n->key[1] } };
+	n->says = (struct said){ n->r.at, { n->key[0], n->key[1] } };
 }
 
 static void start(struct node *n)
@@ -138,7 +137,7 @@ static void look(struct world *w, int k)
 	struct node *n = &w->n[k];
 	struct rekey_peers peers = { 0 };
 	for (int i = 0; i < w->size; i++) {
-		struct rekey_peer p = { .at = n->heard[i].at, .old = n->heard[i].old };
+		struct rekey_peer p = { .at = n->heard[i].at };
 		for (int d = 0; d < 2; d++)
 			p.agreed[d] = n->agreed[i][d] && w->now - n->agreed[i][d] < SESSION;
 		if (i != k && n->heard[i].key[0])
@@ -146,7 +145,7 @@ static void look(struct world *w, int k)
 	}
 	struct rekey_at next = rekey_next(&n->r, rekey_due(&n->r, n->lifetime, (uint64_t)k, w->now), &peers, w->now);
 	vec_fini(&peers);
-	if ((next.turn != n->r.at.turn || next.step != n->r.at.step) && !n->old)
+	if (next.turn != n->r.at.turn || next.step != n->r.at.step)
 		take(w, n, next);
 }
 
@@ -244,26 +243,6 @@ static void a_dead_machine_is_not(void **state)
 	expect_rest(&w, 0);
 }
 
-static void an_old_release_keeps_its_peers(void **state)
-{
-	(void)state;
-	struct world w;
-	begin(&w, "one is of an old release", 3, 4);
-	w.n[1].old = true;
-	speak(&w.n[1]);
-	run(&w, 20);
-	w.n[0].lifetime = 10;
-	run(&w, 600);
-	expect_rest(&w, 0);
-	assert_int_equal(w.n[0].renewed, 0);
-	w.n[1].old = false;
-	speak(&w.n[1]);
-	run(&w, 20);
-	w.n[0].lifetime = 0;
-	run(&w, 60);
-	expect_rest(&w, 1);
-}
-
 /* At each of its steps a daemon stops for a while; the devices and their keys stay. */
 static void a_crash_at_any_step(void **state)
 {
@@ -359,7 +338,6 @@ int main(void)
 		cmocka_unit_test(all_get_new_keys_together),
 		cmocka_unit_test(a_stopped_daemon_is_waited_for),
 		cmocka_unit_test(a_dead_machine_is_not),
-		cmocka_unit_test(an_old_release_keeps_its_peers),
 		cmocka_unit_test(a_crash_at_any_step),
 		cmocka_unit_test(random_trouble),
 	};

@@ -114,7 +114,6 @@ struct resolver {
 		uint64_t hash; /* of a service, a name and an address */
 		int64_t at;
 	} granted[GRANTED_MAX];
-	int64_t looked_at; /* for another reader of the tasks' sockets */
 	struct dns_cache *cache;
 	struct mesh_rng rng;
 	struct dns_servers host;

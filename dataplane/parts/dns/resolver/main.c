@@ -15,8 +15,6 @@
 #define BATCH 32
 #define QUERY_MAX 4096 /* over UDP; a longer one is cut by the kernel and then malformed */
 #define TELL_AGAIN_MS 5
-#define LOOK_EVERY_NS NS_PER_SEC
-#define LOOK_US 5000
 
 /* ---- questions ------------------------------------------------------------------------------------ */
 
@@ -88,39 +86,6 @@ static void retire(struct resolver *s)
 	}
 }
 
-static bool has_question(const struct task *t)
-{
-	char byte;
-	return recv(t->udp.fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) >= 0;
-}
-
-/*
- * A daemon of 0.4.0 starts its own resolver, and does not end this one. So without a daemon, a question is sometimes left in its
- * socket for a moment: only another resolver can take it.
- */
-static bool has_successor(struct resolver *s, const struct task *t, int64_t now)
-{
-	if (dns_has_daemon(s) || now - s->looked_at < LOOK_EVERY_NS)
-		return false;
-
-	s->looked_at = now;
-	if (!has_question(t))
-		return false;
-	usleep(LOOK_US);
-	return !has_question(t);
-}
-
-static void on_question(struct resolver *s, struct task *t, int64_t now)
-{
-	if (t->dead || s->retired)
-		return;
-
-	if (has_successor(s, t, now))
-		retire(s);
-	else
-		on_udp(s, t, now);
-}
-
 static void on_event(struct resolver *s, struct src *src, uint32_t events, int64_t now)
 {
 	switch (src->kind) {
@@ -139,7 +104,8 @@ static void on_event(struct resolver *s, struct src *src, uint32_t events, int64
 			dns_task_bury(s, task_of_process(src));
 		return;
 	case SRC_UDP:
-		on_question(s, task_of_udp(src), now);
+		if (!task_of_udp(src)->dead && !s->retired)
+			on_udp(s, task_of_udp(src), now);
 		return;
 	case SRC_LISTEN:
 		if (!task_of_tcp(src)->dead)
@@ -251,7 +217,7 @@ int dns_resolver_main(void)
 	confine(&(struct confine){ .name = DNS_PROGRAM,
 	                           .user = CONFINE_DNS,
 	                           .outlives = true,
-	                           .calls = CONFINE_EPOLL "accept4 clock_nanosleep recvmmsg sendmmsg" });
+	                           .calls = CONFINE_EPOLL "accept4 recvmmsg sendmmsg" });
 	s.epfd = epoll_create1(0);
 	s.shared = mmap(NULL, sizeof(*s.shared), PROT_READ | PROT_WRITE, MAP_SHARED, DNS_SHARED_FD, 0);
 	if (s.epfd < 0 || s.shared == MAP_FAILED || s.signal.fd < 0 || fcntl(DNS_OPENER_FD, F_SETFL, O_NONBLOCK))

@@ -172,7 +172,7 @@ static void a_node_that_accepts_nothing_gets_no_segment(void **state)
 	(void)state;
 	w.answer = PROBE_OFFER;
 	run(2);
-	expect_way("tunnel to all nodes: the nft driver or an older meshd runs there");
+	expect_way("tunnel to all nodes: the nft driver runs there");
 	w.answer = PROBE_REFUSED;
 	run(10);
 	expect_way("tunnel to all nodes: --tcp-shortcut is off there, or IPsec is on");
