@@ -48,32 +48,20 @@ static struct overlay *find_id(const struct overlays *o, const char *id)
 	return NULL;
 }
 
-/* A manager of an earlier release sends only what the data plane needs. */
-static void from_data_plane(struct md_network *n, const struct dp_network *d)
-{
-	struct md_ipam_config *c = LIST_ADD(&n->ipam.configs);
-	str_set(&c->subnet, d->subnet);
-	str_set(&c->gateway, d->gateway);
-	if (d->subnet6)
-		str_set(&LIST_ADD(&n->ipam.configs)->subnet, d->subnet6);
-	str_set(&n->spec.name, d->name);
-	n->spec.ipv6_enabled = d->subnet6 != NULL;
-	n->spec.ipv4_disabled = d->ipv6_only;
-	n->spec.internal = d->internal;
-	n->spec.ingress = d->ingress;
-	n->vni = d->vni;
-}
-
 static void take_network(struct overlays *all, const struct dp_network *d)
 {
+	struct overlay taken = {};
+	if (!d->object.n || sch_decode(&md_network_schema, &taken.network, d->object.p, d->object.n)) {
+		log_warn("the manager's description of a network is unreadable network=%s", d->id.s);
+		sch_clear(&overlay_schema, &taken);
+		return;
+	}
+
 	struct overlay *o = find_id(all, d->id.s);
 	if (!o)
 		o = LIST_ADD(&all->all);
 	sch_clear(&overlay_schema, o);
-	if (!d->object.n || sch_decode(&md_network_schema, &o->network, d->object.p, d->object.n)) {
-		sch_clear(&overlay_schema, o);
-		from_data_plane(&o->network, d);
-	}
+	*o = taken;
 	if (!o->network.spec.name)
 		o->network.spec.name = xstrdup(d->id.s);
 	mesh_id_set(o->network.meta.id, d->id.s);

@@ -364,7 +364,7 @@ void leases_detach(const struct atask *t)
 {
 	size_t i = 0;
 	for (struct lease *x; (x = next_of(t->a, t->rec.container_id, &i));) {
-		/* After going back, an earlier release would run a converted lease's task as a second container. */
+		/* Converted leases may share one task, so the next run asks for new ones. */
 		if (is_granted(x) && x->task->spec.attachment->previous)
 			give_back(x, NULL);
 		else if (is_granted(x))
@@ -468,14 +468,10 @@ static int check_grant(const struct lease *x, const struct md_attachment *at, st
 {
 	const struct md_network_config *c = config_of(x);
 	const struct lease *same = lease_find(x->a, container_of(x), at->network.s);
-	CLEAN_FREE char *addr = md_addr4(at->addresses.v[0]);
 	if (same && same != x)
 		return lease_refuse_second(x->task->spec.attachment->name, c->target, err);
 	if (c->mac && !at->lan)
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "a MAC address is not supported on a network of the cluster");
-	if (c->ipv4 && !streq(c->ipv4, addr))
-		return mesh_fail(err, MESH_E_UNSUPPORTED,
-		                 "the leader of the cluster has an earlier version, which gives no fixed addresses");
 	return 0;
 }
 

@@ -85,10 +85,6 @@ int atask_ports_choose(struct atask *t, struct mesh_err *err)
 	}
 	if (t->rec.chosen.ports.n == before)
 		return 0;
-	if (task->status.ports.ports.n) { /* an earlier release has started the task, and reported port 0 */
-		atask_ports_report(t);
-		t->a->ops->on_status(t->a->arg, task->meta.id, task->node.s, &task->status);
-	}
 	atask_save(t);
 	return 0;
 }

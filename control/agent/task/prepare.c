@@ -37,8 +37,7 @@ void orphan_clean(const struct agent *a, const char *cg, const char *id)
 
 static int copy_up(const struct prep *p, const struct oci_copy *c, struct mesh_err *err)
 {
-	/* A leader below MD_STAMPS_LEVEL does not say which volumes arrive. */
-	if (p->awaits_move && (!p->volumes.arriving.n || strs_has(&p->volumes.arriving, c->path)))
+	if (strs_has(&p->volumes.arriving, c->path))
 		return 0;
 	return mesh_about(err, c->target, volume_fill(p->volumes_dir, p->rootfs, c, err));
 }

@@ -67,7 +67,6 @@ int conf_read(int fd, struct conf *c)
 	char *p = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
 	if (p == MAP_FAILED)
 		return -1;
-	/* An older meshd sends no port, and expects the resolver's sockets at 53. */
 	*c = (struct conf){ .dir = "",
 		            .id = "",
 		            .runtime = "",
@@ -77,8 +76,7 @@ int conf_read(int fd, struct conf *c)
 		            .oom = "",
 		            .kill = "",
 		            .cgroups = "",
-		            .grace_ms = 10000,
-		            .dns_port = 53 };
+		            .grace_ms = 10000 };
 	char *end = p + st.st_size;
 	while (p < end && *p) {
 		char *key = p, *nul = memchr(p, 0, (size_t)(end - p));

@@ -11,20 +11,23 @@ static void tell(struct agent *a, struct dp_network *n, bool del)
 	agent_overlays_take(a, &(struct dp_delta){ .changes = { &c, 1 } });
 }
 
-/* A manager of an earlier release sends no object; a damaged one counts as none. */
 static void a_network_is_known_while_a_container_is_on_it(void **state)
 {
 	char dir[] = "/tmp/mesh-overlays-XXXXXX", name[] = "blue", subnet[] = "10.0.1.0/24";
 	struct agent a = { .run_dir = mkdtemp(dir) };
-	struct dp_network n = { .id = { ID }, .name = name, .subnet = subnet };
+	struct md_ipam_config config = { .subnet = subnet };
+	struct md_network blue = { .spec.name = name, .ipam.configs = { &config, 1 } };
+	CLEAN_BUF struct buf object = {};
+	sch_encode(&md_network_schema, &blue, &object);
+	struct dp_network n = { .id = { ID }, .object = { object.data, object.len } };
 	struct md_attachment on = { .network = { ID } };
 	struct atask stopped = { .rec.task.attachments = { &on, 1 } };
 	(void)state;
-	for (size_t damaged = 0; damaged < 2; damaged++) {
-		n.object = (struct bytes){ (uint8_t[]){ 0xff }, damaged };
-		tell(&a, &n, false);
-		assert_string_equal(md_network_subnet(agent_find_overlay(&a, "blue")), subnet);
-	}
+	tell(&a, &n, false);
+	assert_string_equal(md_network_subnet(agent_find_overlay(&a, "blue")), subnet);
+	n.object = (struct bytes){ (uint8_t[]){ 0xff }, 1 }; /* A damaged description changes nothing. */
+	tell(&a, &n, false);
+	assert_string_equal(md_network_subnet(agent_find_overlay(&a, "blue")), subnet);
 	overlays_close(&a);
 	overlays_open(&a);
 	assert_string_equal(agent_find_overlay(&a, "abcde")->spec.name, "blue");
