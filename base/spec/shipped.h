@@ -10,7 +10,6 @@
  */
 #pragma once
 
-#define SHIPPED_LEVEL 17       /* of the store, and of the nodes that unpack such archives */
 #define SHIPPED_MAX (8u << 20) /* bytes of all archives of a stack; the configs of a task must fit into one frame */
 #define SHIPPED_TOP "files"    /* the name of the mounted file or folder in the archive */
 

@@ -343,7 +343,7 @@ static struct finding *exec_failed(struct inquiry *q, int severity, const struct
 
 	if (*program == '-' && words == &c->args)
 		return flags_for_program(q, severity, t);
-	if (md_task_cause(t) == CAUSE_NOT_EXECUTABLE)
+	if (t->status.cause == CAUSE_NOT_EXECUTABLE)
 		return not_executable(q, severity, t, words);
 
 	struct finding *f = why_add(q, severity, FOUND_COMMAND, "the image has no program `%.80s`", program);
@@ -354,7 +354,7 @@ static struct finding *exec_failed(struct inquiry *q, int severity, const struct
 struct finding *why_bad_command(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const struct md_container_spec *c = t->spec.container;
-	enum cause cause = md_task_cause(t);
+	enum cause cause = t->status.cause;
 	if (!c || t->status.state == MD_TASK_REJECTED || cause == CAUSE_OUT_OF_MEMORY)
 		return NULL;
 

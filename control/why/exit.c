@@ -95,7 +95,7 @@ struct finding *why_exited(struct inquiry *q, int severity, const struct md_task
 {
 	if (t->status.state == MD_TASK_COMPLETE)
 		return tell_clean_exit(q, severity, t);
-	if (md_task_cause(t) == CAUSE_OUT_OF_MEMORY)
+	if (t->status.cause == CAUSE_OUT_OF_MEMORY)
 		return why_out_of_memory(q, severity, t);
 	return tell_crash(q, severity, t);
 }

@@ -24,14 +24,14 @@ static struct finding *tell_overdue(struct inquiry *q, int severity, const struc
 
 struct finding *why_failed(struct inquiry *q, int severity, const struct md_task *t)
 {
-	if (md_task_cause(t) == CAUSE_UNHEALTHY)
+	if (t->status.cause == CAUSE_UNHEALTHY)
 		return why_unhealthy(q, severity, t);
-	if (md_task_cause(t) == CAUSE_TIME_LIMIT)
+	if (t->status.cause == CAUSE_TIME_LIMIT)
 		return tell_overdue(q, severity, t);
-	if (md_task_cause(t) == CAUSE_MACHINE_CRASH)
+	if (t->status.cause == CAUSE_MACHINE_CRASH)
 		return why_add(q, severity, FOUND_STOPPED,
 		               "%s ended with its machine, which did not shut down in order", why_task_name(q, t));
-	if (md_task_cause(t) == CAUSE_SHUT_DOWN) {
+	if (t->status.cause == CAUSE_SHUT_DOWN) {
 		struct finding *cut = why_add(q, severity, FOUND_STOPPED,
 		                              "%s was cut off by the shutdown of its machine", why_task_name(q, t));
 		finding_mend(cut, "run the job again; meshctl node reboot waits for running jobs");
@@ -172,7 +172,7 @@ static void fill_slots(struct inquiry *q, struct map *slots)
 	TASK_EACH(&q->failed, t) {
 		struct slot *s = MAP_ENSURE(slots, key_of(q, t), struct slot);
 		s->last = t;
-		if (q->now - ended_at(t) < RECENT_NS && md_task_cause(t) != CAUSE_MACHINE_CRASH)
+		if (q->now - ended_at(t) < RECENT_NS && t->status.cause != CAUSE_MACHINE_CRASH)
 			s->failures++;
 	}
 

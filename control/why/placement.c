@@ -323,7 +323,7 @@ static void tell_nodes(struct inquiry *q, struct finding *f, const struct md_tas
 
 	if (t && (!reasons || r.tried > TRIED_MAX || md_pod_name(&t->service_labels))) {
 		finding_evidence(f, "the scheduler: %s; %s", t->status.err, t->status.message ?: "");
-		note_lack(&r, md_task_cause(t));
+		note_lack(&r, t->status.cause);
 	}
 
 	mend_placement(q, f, &r);
@@ -411,14 +411,14 @@ static void tell_pending(struct inquiry *q, const struct md_task *t, size_t coun
 	const struct md_node *home = store_get(q->s, STORE_NODE, t->home.s);
 	struct finding *f;
 
-	if (home && md_task_cause(t) == CAUSE_AWAITS_NODE) {
+	if (home && t->status.cause == CAUSE_AWAITS_NODE) {
 		f = why_add(q, severity, FOUND_DOWN, "%s %s %s", who, count > 1 ? "are" : "is", err);
 		why_await_boot(q, f, home);
-	} else if (md_task_cause(t) == CAUSE_AWAITS_MEMBER) {
+	} else if (t->status.cause == CAUSE_AWAITS_MEMBER) {
 		tell_member_waits(q, t);
 	} else if (md_task_awaits_volume(t)) {
-		tell_volume(q, md_task_cause(t) == CAUSE_AWAITS_MOVE ? FINDING_INFO : severity, t);
-	} else if (md_task_cause(t) == CAUSE_AWAITS_LAN_ADDRESS) {
+		tell_volume(q, t->status.cause == CAUSE_AWAITS_MOVE ? FINDING_INFO : severity, t);
+	} else if (t->status.cause == CAUSE_AWAITS_LAN_ADDRESS) {
 		f = why_add(q, severity, FOUND_ADDRESSES, "there is no address for %s", who);
 		tell_lan_full(q, f, t);
 	} else if (t->status.state == MD_TASK_PENDING) {
@@ -487,13 +487,13 @@ static bool tell_slow(struct inquiry *q, const struct md_task *t)
 	bool unexplained = slow && !q->failed.len;
 	struct finding *f;
 
-	if (slow && md_task_cause(t) == CAUSE_AWAITS_PATH) {
+	if (slow && t->status.cause == CAUSE_AWAITS_PATH) {
 		f = why_add(q, FINDING_WARNING, FOUND_SLOW, "%s is %s", who, t->status.err);
 		f->plain_text = "a task waits for the source of a mount";
 		finding_mend(f, "check the file server or disk behind it");
-	} else if (md_task_cause(t) == CAUSE_AWAITS_MEMBER) {
+	} else if (t->status.cause == CAUSE_AWAITS_MEMBER) {
 		tell_member_waits(q, t);
-	} else if (md_task_cause(t) == CAUSE_AWAITS_PLUGIN) {
+	} else if (t->status.cause == CAUSE_AWAITS_PLUGIN) {
 		f = why_add(q, FINDING_WARNING, FOUND_SLOW, "%s is %s", who, t->status.err);
 		finding_mend(f, "read the plugin's log on %s", host);
 	} else if (unexplained && t->status.state <= MD_TASK_PREPARING) {

@@ -437,7 +437,7 @@ static void assess_unpublished(struct inquiry *q, const struct md_task *t)
 /* A task that follows others is starting until it listens as they did. */
 static bool waits_to_listen(const struct md_task *t)
 {
-	return t->awaited.n && md_task_cause(t) == CAUSE_AWAITS_LISTENER;
+	return t->awaited.n && t->status.cause == CAUSE_AWAITS_LISTENER;
 }
 
 static void tell_awaited(struct inquiry *q, const struct md_task *t)

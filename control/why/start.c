@@ -61,7 +61,7 @@ static struct finding *no_image(struct inquiry *q, int severity, const struct md
 	bool has_login = t->spec.container && !streq(t->spec.container->pull_auth, "");
 	struct finding *f;
 
-	switch (md_task_cause(t)) {
+	switch (t->status.cause) {
 	case CAUSE_REGISTRY_LOGIN:
 		f = why_add(q, severity, FOUND_LOGIN,
 		            has_login ? "the registry refuses the service's login for %s"
@@ -153,7 +153,7 @@ static struct finding *no_mount(struct inquiry *q, int severity, const struct md
 	const char *host = why_host(q, t->node.s);
 	struct finding *f;
 
-	if (md_task_cause(t) == CAUSE_BIND_SOURCE) {
+	if (t->status.cause == CAUSE_BIND_SOURCE) {
 		const char *missing = subject ?: "PATH";
 		f = why_add(q, severity, FOUND_MOUNT, "the source of a bind mount, %s, does not exist on %s", missing,
 		            host);
@@ -169,7 +169,7 @@ static struct finding *no_mount(struct inquiry *q, int severity, const struct md
 		return f;
 	}
 
-	if (md_task_cause(t) == CAUSE_VOLUME_COPY) {
+	if (t->status.cause == CAUSE_VOLUME_COPY) {
 		f = why_add(q, severity, FOUND_MOUNT, "%s refuses its copy of a volume", host);
 		finding_mend(f, "leave the mount as it is, and see which copy has the data");
 		finding_command(f, "meshctl volume ls");
@@ -228,7 +228,7 @@ static struct finding *bad_file(struct inquiry *q, int severity, enum finding_co
 static struct finding *no_secret_or_config(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const struct md_container_spec *c = t->spec.container;
-	enum cause cause = md_task_cause(t);
+	enum cause cause = t->status.cause;
 	const char *name = t->status.subject;
 
 	LIST_EACH(&c->secrets, const struct md_secret_ref, secret)
@@ -277,7 +277,7 @@ static const struct setting {
 /* Returns NULL if the cause says too little. The task must have an error and a container spec. */
 static struct finding *explain(struct inquiry *q, int severity, const struct md_task *t)
 {
-	enum cause cause = md_task_cause(t);
+	enum cause cause = t->status.cause;
 	struct finding *f;
 
 	switch (cause) {

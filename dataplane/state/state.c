@@ -177,7 +177,7 @@ SCHEMA(SF(1, ID, "id", id, 0),
        SF(6, U64, "claims", claims, 0),
        SF(7, STR, "addr", addr, 0),
        SF(8, BOOL, "routed", routed, 0),
-       SF(9, U32, "fault", fault, SCH_SINCE(11)));
+       SF(9, U32, "fault", fault, 0));
 #undef T
 #define T dp_change
 SCHEMA(SF_ENUM(1, "kind", kind, &kind_names, 0),

@@ -17,7 +17,7 @@ static void member_on_task(struct program *p, const struct md_task *t)
 
 	if (t->attachments.n)
 		snprintf(p->address, sizeof(p->address), "%s", t->attachments.v[0].addresses.v[0]);
-	members_reached.waits += md_task_cause(t) == CAUSE_AWAITS_MEMBER;
+	members_reached.waits += t->status.cause == CAUSE_AWAITS_MEMBER;
 }
 
 /* A slot that comes back after scaling down may be a new member. Scaling to 0 removes none. */

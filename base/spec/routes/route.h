@@ -10,7 +10,6 @@
 #include "base/core/err.h"
 #include "base/core/schema.h"
 
-#define MD_DOOR_LEVEL 8 /* of the store, and of the nodes that run a proxy */
 
 #define MD_LABEL_HTTP "mesh.http."               /* begins the labels of the main route */
 #define MD_LABEL_HTTP_ROUTES "mesh.http.routes." /* with a name and a dot, begins those of a further one */

@@ -45,7 +45,7 @@ static bool lacked_image(const struct store *s, const struct md_release_step *st
 		const struct md_task *t = tasks.v[i];
 		if (!t->spec.container || !streq(t->spec.container->image, image))
 			continue;
-		if (t->meta.updated_at >= step->started_at && means_missing_image(md_task_cause(t)))
+		if (t->meta.updated_at >= step->started_at && means_missing_image(t->status.cause))
 			return true;
 	}
 	return false;

@@ -2,7 +2,6 @@
 #include "control/model/network/address.h"
 
 #include "base/core/mem.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 
 static const char *const state_texts[] = { "checking", "active", "refused" };
@@ -11,7 +10,7 @@ const struct sch_enum md_address_state_names = { state_texts, ARRAY_SIZE(state_t
 
 #define T md_address
 SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
-       SF(2, STR, "Address", addr, SCH_ALWAYS | SCH_SINCE(MD_ADDRESS_LEVEL)),
+       SF(2, STR, "Address", addr, SCH_ALWAYS),
        SF(3, BOOL, "Routed", routed, SCH_ALWAYS),
        SF(4, STRS, "Constraints", constraints, SCH_ALWAYS),
        SF_ENUM(5, "State", state, &md_address_state_names, SCH_ALWAYS | SCH_READONLY),
@@ -23,7 +22,7 @@ SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(11, STR, "Reason", reason, SCH_READONLY),
        SF(12, TIME, "waits_since", waits_since, SCH_INTERNAL),
        SF(13, STRS, "superseded", superseded, SCH_INTERNAL),
-       SF(14, STRS, "senders", senders, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)));
+       SF(14, STRS, "senders", senders, SCH_INTERNAL));
 #undef T
 
 const struct dp_address_status *md_address_status(const struct md_node *n, const struct md_address *a)

@@ -8,7 +8,6 @@
 #include "control/model/objects/common.h"
 #include "dataplane/state/state.h"
 
-#define MD_ADDRESS_LEVEL 8  /* of the store, and of the nodes that can hold one */
 #define MD_ADDRESSES_MAX 32 /* one heartbeat between nodes carries all */
 
 enum md_address_state : int {

@@ -12,7 +12,7 @@ static const char *const removal_texts[MD_REMOVAL_MAX] = { "", "requested", "for
 static const struct sch_enum removal_names = { removal_texts, ARRAY_SIZE(removal_texts) };
 
 #define T md_pool_spec
-SCHEMA(SF(1, STR, "Name", name, SCH_ALWAYS | SCH_SINCE(MD_POOLS_LEVEL)),
+SCHEMA(SF(1, STR, "Name", name, SCH_ALWAYS),
        SF(2, STR, "Driver", driver, SCH_ALWAYS),
        SF(3, MAP, "Options", options, SCH_ALWAYS),
        SF(4, MAP, "Labels", labels, SCH_ALWAYS),

@@ -4,7 +4,6 @@
 
 #include "control/model/objects/common.h"
 
-#define MD_POOLS_LEVEL 12 /* of the store */
 #define MD_POOL_MAX 1000  /* machines */
 #define MD_LABEL_MACHINE "mesh.machine."
 #define MD_LABEL_POOL MD_LABEL_MACHINE "pool" /* of a node */

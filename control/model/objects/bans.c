@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/objects/bans.h"
 
-#include "control/model/objects/levels.h"
 
 #define T md_ban
 SCHEMA(SF(1, STR, "Address", address, SCH_ALWAYS), SF(2, TIME, "ExpiresAt", until, 0));
@@ -9,5 +8,5 @@ SCHEMA(SF(1, STR, "Address", address, SCH_ALWAYS), SF(2, TIME, "ExpiresAt", unti
 
 #define T md_bans
 SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
-       SF_LIST(2, "Bans", bans, md_ban, SCH_SINCE(MD_BANS_LEVEL)));
+       SF_LIST(2, "Bans", bans, md_ban, 0));
 #undef T

@@ -2,7 +2,6 @@
 #include "control/model/objects/cluster.h"
 
 #include "base/core/mem.h"
-#include "control/model/objects/levels.h"
 #include "control/model/routes/certificate.h"
 #include "control/model/routes/setup.h"
 
@@ -42,7 +41,7 @@ static SCHEMA(SF_PTR(1, "LogDriver", log_driver, md_driver, 0));
 #undef T
 
 #define T md_encryption_config
-static SCHEMA(SF(1, BOOL, "AutoLockManagers", autolock, SCH_ALWAYS), SF(2, BOOL, "Networks", networks, SCH_SINCE(3)));
+static SCHEMA(SF(1, BOOL, "AutoLockManagers", autolock, SCH_ALWAYS), SF(2, BOOL, "Networks", networks, 0));
 #undef T
 
 #define T md_cluster_spec
@@ -70,7 +69,7 @@ SCHEMA(SF(1, STR, "Name", name, SCH_ALWAYS),
        SF(3, TIME, "CreatedAt", created_at, SCH_ALWAYS),
        SF(4, TIME, "ExpiresAt", expires_at, SCH_ALWAYS),
        SF(5, BYTES, "key", key, SCH_INTERNAL),
-       SF(6, BOOL, "OldRoot", old_root, SCH_SINCE(3)));
+       SF(6, BOOL, "OldRoot", old_root, 0));
 #undef T
 
 #define T md_cluster
@@ -88,12 +87,12 @@ SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(11, BYTES, "unlock_key", unlock_key, SCH_INTERNAL),
        SF(12, STRS, "eras", epochs, SCH_INTERNAL),
        SF_LIST(13, "past_managers", past_managers, md_past_manager, SCH_INTERNAL),
-       SF(14, BYTES, "next_root_key", next_root_key, SCH_INTERNAL | SCH_SINCE(2)),
+       SF(14, BYTES, "next_root_key", next_root_key, SCH_INTERNAL),
        SF(15, U32, "level", level, SCH_INTERNAL),
-       SF_LIST(16, "people", users, md_user, SCH_INTERNAL | SCH_SINCE(2)),
-       SF(17, I64, "volumes_since", volumes_since, SCH_INTERNAL | SCH_SINCE(6)),
-       SF_PTR(18, "acme", acme, md_acme_settings, SCH_INTERNAL | SCH_SINCE(8)),
-       SF_PTR(19, "door", door, md_door_setup, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)));
+       SF_LIST(16, "people", users, md_user, SCH_INTERNAL),
+       SF(17, I64, "volumes_since", volumes_since, SCH_INTERNAL),
+       SF_PTR(18, "acme", acme, md_acme_settings, SCH_INTERNAL),
+       SF_PTR(19, "door", door, md_door_setup, SCH_INTERNAL));
 #undef T
 
 struct md_user *md_cluster_user(const struct md_cluster *c, const char *name)

@@ -3,11 +3,10 @@
 
 #include "base/core/mem.h"
 #include "base/core/sha256.h"
-#include "control/model/objects/levels.h"
 
 #define T md_member
 SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
-       SF(2, ID, "ServiceID", service, SCH_SINCE(MD_MEMBERS_LEVEL)),
+       SF(2, ID, "ServiceID", service, 0),
        SF(3, U64, "Slot", slot, 0),
        SF(4, ID, "NodeID", node, 0),
        SF_LIST(5, "Attachments", attachments, md_attachment, 0),

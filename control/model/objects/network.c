@@ -3,7 +3,6 @@
 
 #include "base/core/mem.h"
 #include "base/net/ip_addr.h"
-#include "control/model/objects/levels.h"
 
 #define T md_ipam_config
 SCHEMA(SF(1, STR, "Subnet", subnet, 0),
@@ -21,15 +20,15 @@ SCHEMA(SF_OBJ(1, "Driver", driver, md_driver, SCH_ALWAYS),
 SCHEMA(SF(1, STR, "Name", name, SCH_ALWAYS),
        SF(2, MAP, "Labels", labels, SCH_ALWAYS),
        SF_OBJ(3, "DriverConfiguration", driver, md_driver, SCH_ALWAYS),
-       SF(4, BOOL, "IPv6Enabled", ipv6_enabled, SCH_SINCE(3)),
+       SF(4, BOOL, "IPv6Enabled", ipv6_enabled, 0),
        SF(5, BOOL, "Internal", internal, 0),
        SF(6, BOOL, "Attachable", attachable, 0),
        SF(7, BOOL, "Ingress", ingress, 0),
        SF_PTR(8, "IPAMOptions", ipam, md_ipam_options, 0),
        SF(9, STR, "Scope", scope, 0),
-       SF(10, BOOL, "ipv4_disabled", ipv4_disabled, SCH_INTERNAL | SCH_SINCE(4)),
-       SF(11, BOOL, "config_only", config_only, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
-       SF(12, STR, "config_from", config_from, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)));
+       SF(10, BOOL, "ipv4_disabled", ipv4_disabled, SCH_INTERNAL),
+       SF(11, BOOL, "config_only", config_only, SCH_INTERNAL),
+       SF(12, STR, "config_from", config_from, SCH_INTERNAL));
 #undef T
 
 #define T md_network
@@ -38,7 +37,7 @@ SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(3, U32, "vni", vni, SCH_INTERNAL),
        /* 5 was used by an earlier version. */
        SF_OBJ(4, "IPAMOptions", ipam, md_ipam_options, SCH_ALWAYS),
-       SF(6, STR, "filling", filling, SCH_INTERNAL | SCH_SINCE(3)));
+       SF(6, STR, "filling", filling, SCH_INTERNAL));
 #undef T
 
 char *md_addr4(const char *addr)

@@ -4,7 +4,6 @@
 #include "base/core/mem.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/objects/endpoint.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "dataplane/state/state.h"
 
@@ -64,23 +63,23 @@ SCHEMA(SF(1, STR, "Hostname", hostname, 0),
        SF(19, TIME, "key_since", key_since, SCH_INTERNAL),
        SF(20, BYTES, "hello_key", hello_key, SCH_INTERNAL),
        SF_LIST(21, "Paths", paths, md_path, 0),
-       SF_PTR(22, "Disk", disk, md_disk, SCH_SINCE(6)),
-       SF(23, U64, "disk_free", disk_free, SCH_INTERNAL | SCH_SINCE(6)),
-       SF_LIST(24, "addresses", addresses, dp_address_status, SCH_INTERNAL | SCH_SINCE(8)),
-       SF(25, MAP, "address_errors", address_errors, SCH_INTERNAL | SCH_SINCE(8)),
-       SF(26, STR, "proxy_problem", proxy_problem, SCH_INTERNAL | SCH_SINCE(8)),
-       SF(30, STRS, "links", links, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
+       SF_PTR(22, "Disk", disk, md_disk, 0),
+       SF(23, U64, "disk_free", disk_free, SCH_INTERNAL),
+       SF_LIST(24, "addresses", addresses, dp_address_status, SCH_INTERNAL),
+       SF(25, MAP, "address_errors", address_errors, SCH_INTERNAL),
+       SF(26, STR, "proxy_problem", proxy_problem, SCH_INTERNAL),
+       SF(30, STRS, "links", links, SCH_INTERNAL),
        SF_LIST(31, "network_configs", network_configs, md_network_spec,
-               SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
-       SF(32, STR, "bulk_tcp", bulk_tcp, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
+               SCH_INTERNAL),
+       SF(32, STR, "bulk_tcp", bulk_tcp, SCH_INTERNAL),
        SF(33, STR, "fast_path", fast_path, SCH_INTERNAL), /* it needs no level: each session reports it again */
-       SF(34, STR, "boot", boot, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)),
-       SF(60, U32, "driver_cause", driver_cause, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)),
-       SF(61, STR, "driver_failure", driver_failure, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)),
-       SF(35, BOOL, "RebootRequired", reboot_required, SCH_SINCE(MD_REBOOT_LEVEL)),
-       SF(70, STRS, "ReplacedLibraries", replaced, SCH_SINCE(MD_NOTICES_LEVEL)),
-       SF(71, TIME, "replaced_at", replaced_at, SCH_INTERNAL | SCH_SINCE(MD_NOTICES_LEVEL)),
-       SF(72, BOOL, "no_unit", no_unit, SCH_INTERNAL | SCH_SINCE(MD_NOTICES_LEVEL)));
+       SF(34, STR, "boot", boot, SCH_INTERNAL),
+       SF(60, U32, "driver_cause", driver_cause, SCH_INTERNAL),
+       SF(61, STR, "driver_failure", driver_failure, SCH_INTERNAL),
+       SF(35, BOOL, "RebootRequired", reboot_required, 0),
+       SF(70, STRS, "ReplacedLibraries", replaced, 0),
+       SF(71, TIME, "replaced_at", replaced_at, SCH_INTERNAL),
+       SF(72, BOOL, "no_unit", no_unit, SCH_INTERNAL));
 #undef T
 
 #define T md_node_spec
@@ -93,7 +92,7 @@ SCHEMA(SF(1, STR, "Name", name, 0),
 #define T md_node_status
 SCHEMA(SF_ENUM(1, "State", state, &md_node_state_names, SCH_ALWAYS),
        SF(2, STR, "Message", message, 0),
-       SF(60, U32, "cause", cause, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)),
+       SF(60, U32, "cause", cause, SCH_INTERNAL),
        SF(3, STR, "Addr", addr, 0));
 #undef T
 
@@ -133,8 +132,8 @@ SCHEMA(SF_ENUM(1, "State", state, &md_reboot_state_names, SCH_ALWAYS),
        SF(5, BOOL, "ByWindow", by_window, 0),
        SF(6, STR, "boot", boot, SCH_INTERNAL),
        SF(7, MAP, "serving", old_counts, SCH_INTERNAL),
-       SF_LIST(9, "counts", counts, md_reboot_count, SCH_INTERNAL | SCH_SINCE(MD_GATE_LEVEL)),
-       SF(8, STR, "Missed", missed, SCH_SINCE(MD_NOTICES_LEVEL)));
+       SF_LIST(9, "counts", counts, md_reboot_count, SCH_INTERNAL),
+       SF(8, STR, "Missed", missed, 0));
 #undef T
 
 #define T md_node
@@ -144,14 +143,14 @@ SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF_OBJ(4, "Status", status, md_node_status, SCH_ALWAYS),
        SF_PTR(5, "ManagerStatus", manager, md_manager_status, 0),
        SF(6, I64, "demoted", demoted, SCH_INTERNAL),
-       SF(7, BOOL, "volumes_known", volumes_known, SCH_INTERNAL | SCH_SINCE(6)),
-       SF(8, ID, "proxy_network", proxy_network, SCH_INTERNAL | SCH_SINCE(8)),
-       SF(9, STR, "proxy_addr", proxy_addr, SCH_INTERNAL | SCH_SINCE(8)),
-       SF(10, BOOL, "lost_manager", lost_manager, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF_OBJ(13, "fence", fence, md_fence, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
-       SF_LIST(50, "folders", folders, md_folder, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)),
-       SF_PTR(14, "Reboot", reboot, md_reboot, SCH_SINCE(MD_REBOOT_LEVEL)),
-       SF(15, BOOL, "unheard", unheard, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)));
+       SF(7, BOOL, "volumes_known", volumes_known, SCH_INTERNAL),
+       SF(8, ID, "proxy_network", proxy_network, SCH_INTERNAL),
+       SF(9, STR, "proxy_addr", proxy_addr, SCH_INTERNAL),
+       SF(10, BOOL, "lost_manager", lost_manager, SCH_INTERNAL),
+       SF_OBJ(13, "fence", fence, md_fence, SCH_INTERNAL),
+       SF_LIST(50, "folders", folders, md_folder, SCH_INTERNAL),
+       SF_PTR(14, "Reboot", reboot, md_reboot, 0),
+       SF(15, BOOL, "unheard", unheard, SCH_INTERNAL));
 #undef T
 
 const struct md_host_port *md_host_port_find(const struct md_node_description *d, uint32_t port)

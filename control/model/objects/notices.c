@@ -2,7 +2,6 @@
 #include "control/model/objects/notices.h"
 
 #include "base/core/mem.h"
-#include "control/model/objects/levels.h"
 
 static const char *const states[] = { "warning", "error", "resolved", "event", "test" };
 const struct sch_enum md_notice_state_names = { states, MD_NOTICE_STATE_MAX };
@@ -44,8 +43,8 @@ SCHEMA(SF_LIST(1, "Alerts", alerts, md_alert, SCH_ALWAYS),
 
 #define T md_notices
 SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
-       SF(2, STR, "URL", url, SCH_ALWAYS | SCH_SINCE(MD_NOTICES_LEVEL)),
-       SF(3, STR, "AliveURL", alive_url, SCH_ALWAYS | SCH_SINCE(MD_NOTICES_LEVEL)),
+       SF(2, STR, "URL", url, SCH_ALWAYS),
+       SF(3, STR, "AliveURL", alive_url, SCH_ALWAYS),
        SF_LIST(4, "inbox", inbox, md_notice, SCH_INTERNAL),
        SF(5, U64, "numbered", numbered, SCH_INTERNAL),
        SF_OBJ(6, "Status", status, md_notices_status, SCH_ALWAYS | SCH_READONLY));

@@ -14,8 +14,8 @@ SCHEMA(SF(1, STR, "Name", name, SCH_ALWAYS),
 #define T md_secret
 SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF_OBJ(2, "Spec", spec, md_secret_spec, SCH_ALWAYS),
-       SF_PTR(3, "certificate", certificate, md_certificate, SCH_INTERNAL | SCH_SINCE(8)),
-       SF_PTR(4, "account", account, md_acme_account, SCH_INTERNAL | SCH_SINCE(8)));
+       SF_PTR(3, "certificate", certificate, md_certificate, SCH_INTERNAL),
+       SF_PTR(4, "account", account, md_acme_account, SCH_INTERNAL));
 #undef T
 
 #define T md_config_spec

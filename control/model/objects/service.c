@@ -2,7 +2,6 @@
 #include "control/model/objects/service.h"
 
 #include "base/core/mem.h"
-#include "control/model/objects/levels.h"
 
 MD_NAMES(md_failure_action_names, "", "pause", "continue", "rollback");
 MD_NAMES(md_update_order_names, "", "stop-first", "start-first");
@@ -48,11 +47,11 @@ SCHEMA(SF(1, STR, "Name", name, SCH_ALWAYS),
 
 #define T md_update_status
 static SCHEMA(SF_ENUM(1, "State", state, &md_update_state_names, 0),
-              SF(60, ID, "failed_task", failed_task, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)),
+              SF(60, ID, "failed_task", failed_task, SCH_INTERNAL),
               SF(2, TIME, "StartedAt", started_at, 0),
               SF(3, TIME, "CompletedAt", completed_at, 0),
               SF(4, STR, "Message", message, 0),
-              SF(5, U32, "waits_at", waits_at, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)));
+              SF(5, U32, "waits_at", waits_at, SCH_INTERNAL));
 #undef T
 
 #define T md_ready_before
@@ -62,14 +61,14 @@ static SCHEMA(SF(1, U64, "ready", ready, 0), SF(2, U64, "slots", slots, 0), SF(3
 #define T md_job_status
 static SCHEMA(SF_OBJ(1, "JobIteration", iteration, md_version, SCH_ALWAYS),
               SF(2, TIME, "LastExecution", last_execution, 0),
-              SF(3, TIME, "NextExecution", next_execution, SCH_SINCE(3)),
-              SF(4, U8, "clock", clock, SCH_INTERNAL | SCH_SINCE(3)),
-              SF(5, STR, "schedule", schedule, SCH_INTERNAL | SCH_SINCE(3)),
-              SF(6, I64, "counted", counted, SCH_INTERNAL | SCH_SINCE(3)),
-              SF(7, U64, "Missed", missed, SCH_SINCE(6)),
-              SF(8, TIME, "LastMissed", last_missed, SCH_SINCE(6)),
-              SF(9, STR, "MissedReason", missed_reason, SCH_SINCE(6)),
-              SF(10, STR, "Error", error, SCH_SINCE(6)));
+              SF(3, TIME, "NextExecution", next_execution, 0),
+              SF(4, U8, "clock", clock, SCH_INTERNAL),
+              SF(5, STR, "schedule", schedule, SCH_INTERNAL),
+              SF(6, I64, "counted", counted, SCH_INTERNAL),
+              SF(7, U64, "Missed", missed, 0),
+              SF(8, TIME, "LastMissed", last_missed, 0),
+              SF(9, STR, "MissedReason", missed_reason, 0),
+              SF(10, STR, "Error", error, 0));
 #undef T
 
 #define T md_scale
@@ -79,7 +78,7 @@ SCHEMA(SF(1, U64, "target", target, 0),
        SF(4, STR, "why", why, 0),
        SF(5, U64, "floor", floor, 0),
        SF(6, I64, "floor_until", floor_until, 0),
-       SF(7, STR, "withheld", withheld, SCH_SINCE(8)));
+       SF(7, STR, "withheld", withheld, 0));
 #undef T
 
 #define T md_slot_volume
@@ -101,13 +100,13 @@ SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF_PTR(8, "previous_spec_version", previous_spec_version, md_version, SCH_INTERNAL),
        /* 9 was used by an earlier version. */
        SF(10, U64, "rebalance", rebalance, SCH_INTERNAL),
-       SF_PTR(11, "mesh.autoscale", scale, md_scale, SCH_INTERNAL | SCH_SINCE(3)),
-       SF_LIST(12, "slot_volumes", slot_volumes, md_slot_volume, SCH_INTERNAL | SCH_SINCE(6)),
-       SF_LIST(13, "earlier_specs", earlier, md_earlier_spec, SCH_INTERNAL | SCH_SINCE(7)),
-       SF(17, STRS, "mounted_files", mounted_files, SCH_INTERNAL | SCH_SINCE(MD_FOLDERS_LEVEL)),
-       SF(14, U64, "spec_number", spec_number, SCH_INTERNAL | SCH_SINCE(7)),
-       SF(15, I64, "spec_since", spec_since, SCH_INTERNAL | SCH_SINCE(7)),
-       SF_PTR(16, "ready_before", ready_before, md_ready_before, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)));
+       SF_PTR(11, "mesh.autoscale", scale, md_scale, SCH_INTERNAL),
+       SF_LIST(12, "slot_volumes", slot_volumes, md_slot_volume, SCH_INTERNAL),
+       SF_LIST(13, "earlier_specs", earlier, md_earlier_spec, SCH_INTERNAL),
+       SF(17, STRS, "mounted_files", mounted_files, SCH_INTERNAL),
+       SF(14, U64, "spec_number", spec_number, SCH_INTERNAL),
+       SF(15, I64, "spec_since", spec_since, SCH_INTERNAL),
+       SF_PTR(16, "ready_before", ready_before, md_ready_before, SCH_INTERNAL));
 #undef T
 
 enum md_service_mode md_service_mode_of(const struct md_service_spec *s)

@@ -2,7 +2,6 @@
 #include "control/model/objects/task.h"
 
 #include "base/core/mem.h"
-#include "control/model/objects/levels.h"
 #include "dataplane/state/state.h"
 #include "control/model/objects/service.h"
 
@@ -49,24 +48,24 @@ SCHEMA(SF(1, TIME, "Timestamp", timestamp, SCH_ALWAYS),
        SF_OBJ(6, "PortStatus", ports, md_port_status, SCH_ALWAYS),
        SF_ENUM(7, "traffic", traffic, &md_traffic_names, SCH_INTERNAL),
        SF(8, STR, "silent", silent, SCH_INTERNAL),
-       SF(9, MAP, "anonymous", anonymous, SCH_INTERNAL | SCH_SINCE(6)),
-       SF(50, STRS, "folders", folders, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)),
-       SF(51, STRS, "files", files, SCH_INTERNAL | SCH_SINCE(MD_FOLDERS_LEVEL)),
-       SF_LIST(12, "listens", listens, md_port, SCH_INTERNAL | SCH_SINCE(MD_LISTENS_LEVEL)),
-       SF(13, STR, "ingress_ports", ingress_ports, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
-       SF(14, U32, "cause", cause, SCH_INTERNAL | SCH_SINCE(MD_CAUSES_LEVEL)),
-       SF(60, STR, "subject", subject, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)),
-       SF_PTR(61, "parts", parts, wait_parts, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)),
-       SF_LIST(15, "faults", faults, dp_port_state, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)),
-       SF_ENUM(17, "last_check", last_check, &check_names, SCH_INTERNAL | SCH_SINCE(MD_GATE_LEVEL)),
-       SF_PTR(16, "Readiness", readiness, md_readiness, SCH_SINCE(MD_MEMBERS_LEVEL)));
+       SF(9, MAP, "anonymous", anonymous, SCH_INTERNAL),
+       SF(50, STRS, "folders", folders, SCH_INTERNAL),
+       SF(51, STRS, "files", files, SCH_INTERNAL),
+       SF_LIST(12, "listens", listens, md_port, SCH_INTERNAL),
+       SF(13, STR, "ingress_ports", ingress_ports, SCH_INTERNAL),
+       SF(14, U32, "cause", cause, SCH_INTERNAL),
+       SF(60, STR, "subject", subject, SCH_INTERNAL),
+       SF_PTR(61, "parts", parts, wait_parts, SCH_INTERNAL),
+       SF_LIST(15, "faults", faults, dp_port_state, SCH_INTERNAL),
+       SF_ENUM(17, "last_check", last_check, &check_names, SCH_INTERNAL),
+       SF_PTR(16, "Readiness", readiness, md_readiness, 0));
 #undef T
 
 #define T md_attachment
 SCHEMA(SF(1, ID, "NetworkID", network, 0),
        SF(2, STRS, "Addresses", addresses, 0),
        SF(3, STRS, "Aliases", aliases, 0),
-       SF_PTR(4, "lan", lan, dp_lan, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)));
+       SF_PTR(4, "lan", lan, dp_lan, SCH_INTERNAL));
 #undef T
 
 #define T md_task
@@ -89,31 +88,31 @@ SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF_OBJ(16, "spec_version", spec_version, md_version, SCH_INTERNAL),
        SF(17, BOOL, "drained", drained, SCH_INTERNAL),
        SF(19, BOOL, "moving", old_moving, SCH_INTERNAL),
-       SF_ENUM(61, "replacement", replacement, &replacement_names, SCH_INTERNAL | SCH_SINCE(MD_GATE_LEVEL)),
-       SF_PTR(62, "stop_wait", stop_wait, md_stop_wait, SCH_INTERNAL | SCH_SINCE(MD_GATE_LEVEL)),
+       SF_ENUM(61, "replacement", replacement, &replacement_names, SCH_INTERNAL),
+       SF_PTR(62, "stop_wait", stop_wait, md_stop_wait, SCH_INTERNAL),
        SF(18, BOOL, "known", known, SCH_INTERNAL),
-       SF(25, STR, "volume_note", volume_note, SCH_INTERNAL | SCH_SINCE(6)),
-       SF(30, ID, "move", move, SCH_INTERNAL | SCH_SINCE(6)),
-       SF(26, MAP, "anonymous", anonymous, SCH_INTERNAL | SCH_SINCE(6)),
-       SF_LIST(33, "awaited", awaited, md_port, SCH_INTERNAL | SCH_SINCE(MD_LISTENS_LEVEL)),
-       SF(34, U32, "awaited_s", awaited_s, SCH_INTERNAL | SCH_SINCE(MD_LISTENS_LEVEL)),
-       SF_LIST(35, "copies", copies, md_stamp, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF(36, STR, "no_room", no_room, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
-       SF(40, U32, "earlier_http_port", earlier_http_port, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
-       SF_LIST(41, "ejected", ejected, dp_port_state, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)),
-       SF(42, U32, "weight", weight, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)),
-       SF(60, STRS, "new_folders", new_folders, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
-       SF(46, STRS, "mounted_files", mounted_files, SCH_INTERNAL | SCH_SINCE(MD_FOLDERS_LEVEL)),
-       SF(43, BOOL, "stays", stays, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)),
-       SF(44, ID, "home", home, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)),
-       SF(45, U32, "homing", homing, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)));
+       SF(25, STR, "volume_note", volume_note, SCH_INTERNAL),
+       SF(30, ID, "move", move, SCH_INTERNAL),
+       SF(26, MAP, "anonymous", anonymous, SCH_INTERNAL),
+       SF_LIST(33, "awaited", awaited, md_port, SCH_INTERNAL),
+       SF(34, U32, "awaited_s", awaited_s, SCH_INTERNAL),
+       SF_LIST(35, "copies", copies, md_stamp, SCH_INTERNAL),
+       SF(36, STR, "no_room", no_room, SCH_INTERNAL),
+       SF(40, U32, "earlier_http_port", earlier_http_port, SCH_INTERNAL),
+       SF_LIST(41, "ejected", ejected, dp_port_state, SCH_INTERNAL),
+       SF(42, U32, "weight", weight, SCH_INTERNAL),
+       SF(60, STRS, "new_folders", new_folders, SCH_INTERNAL),
+       SF(46, STRS, "mounted_files", mounted_files, SCH_INTERNAL),
+       SF(43, BOOL, "stays", stays, SCH_INTERNAL),
+       SF(44, ID, "home", home, SCH_INTERNAL),
+       SF(45, U32, "homing", homing, SCH_INTERNAL));
 #undef T
 
 #define T md_former
 SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(2, ID, "ServiceID", service, 0),
        SF_LIST(3, "Attachments", attachments, md_attachment, 0),
-       SF(4, TIME, "ExpiresAt", until, SCH_SINCE(MD_FORMER_LEVEL)));
+       SF(4, TIME, "ExpiresAt", until, 0));
 #undef T
 
 bool md_task_up_to_date(const struct md_task *t, const struct md_service *svc)
@@ -193,11 +192,6 @@ bool md_task_failed(const struct md_task *t)
 	return t->status.state == MD_TASK_FAILED || t->status.state == MD_TASK_REJECTED;
 }
 
-enum cause md_task_cause(const struct md_task *t)
-{
-	return t->status.cause;
-}
-
 struct wait_parts md_task_wait_parts(const struct md_task *t)
 {
 	const char *err = t->status.err ?: "";
@@ -214,7 +208,7 @@ struct wait_parts md_task_wait_parts(const struct md_task *t)
 
 bool md_task_exited(const struct md_task *t)
 {
-	enum cause cause = md_task_cause(t);
+	enum cause cause = t->status.cause;
 	return cause == CAUSE_EXIT || cause == CAUSE_OUT_OF_MEMORY || cause == CAUSE_UNHEALTHY ||
 	       cause == CAUSE_TIME_LIMIT;
 }

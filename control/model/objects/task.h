@@ -67,7 +67,7 @@ struct md_task_status {
 	SCH_LIST(struct md_port) listens; /* internal: protocol and target of the ports that it listens on */
 	/* Internal, behind the front door: the TCP ports of its ingress address, like silent, or "none". NULL: not known. */
 	char *ingress_ports;
-	enum cause cause; /* internal: of err or of its wait; read it with md_task_cause */
+	enum cause cause; /* internal: of err or of its wait */
 	char *subject;            /* internal: the capability, secret, config or mount that err is about */
 	struct wait_parts *parts; /* internal: read them with md_task_wait_parts */
 	struct dp_port_states
@@ -145,8 +145,6 @@ extern const struct schema md_task_status_schema, md_attachment_schema, md_task_
 
 /* Has the task the service's present spec, and has nobody restarted it? */
 bool md_task_up_to_date(const struct md_task *t, const struct md_service *svc);
-/* Why the task has failed or waits. */
-enum cause md_task_cause(const struct md_task *t);
 /* The parts lie within the task's error and message. Without stored parts, the whole error is the fact. */
 struct wait_parts md_task_wait_parts(const struct md_task *t);
 /* Has it failed with an exit code of its program? */

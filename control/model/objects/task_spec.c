@@ -68,11 +68,11 @@ static SCHEMA(SF(1, BOOL, "Privileged", privileged, 0),
               SF(11, I64, "MemoryReservation", memory_reservation, 0),
               SF(12, STR, "CpusetCpus", cpuset_cpus, 0),
               SF(13, STR, "CpusetMems", cpuset_mems, 0),
-              SF(14, BOOL, "OwnPaths", own_paths, SCH_SINCE(3)),
-              SF(15, STRS, "MaskedPaths", masked, SCH_SINCE(3)),
-              SF(16, STRS, "ReadonlyPaths", readonly, SCH_SINCE(3)),
-              SF(17, MAP, "Annotations", annotations, SCH_SINCE(3)),
-              SF(18, STR, "Domainname", domainname, SCH_SINCE(3)));
+              SF(14, BOOL, "OwnPaths", own_paths, 0),
+              SF(15, STRS, "MaskedPaths", masked, 0),
+              SF(16, STRS, "ReadonlyPaths", readonly, 0),
+              SF(17, MAP, "Annotations", annotations, 0),
+              SF(18, STR, "Domainname", domainname, 0));
 #undef T
 
 #define T md_attachment_spec

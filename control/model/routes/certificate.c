@@ -2,7 +2,6 @@
 #include "control/model/routes/certificate.h"
 
 #include "base/core/mem.h"
-#include "control/model/objects/levels.h"
 
 static const char *const source_texts[] = { "cluster", "acme", "secret" };
 _Static_assert(ARRAY_SIZE(source_texts) == MD_CERT_SOURCE_MAX, "one text a source");
@@ -21,16 +20,16 @@ SCHEMA(SF(1, STR, "Host", host, SCH_ALWAYS),
        SF(10, STR, "Error", error, 0),
        SF(11, BOOL, "Unused", unused, SCH_ALWAYS),
        SF(12, BOOL, "Ordering", ordering, SCH_ALWAYS),
-       SF(13, STRS, "names", names, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
-       SF(14, STR, "CoveredBy", cover, SCH_SINCE(MD_RELEASES_LEVEL)),
-       SF(15, U64, "cover_hash", cover_hash, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
-       SF(16, U32, "cause", cause, SCH_INTERNAL | SCH_SINCE(MD_CAUSES_LEVEL)));
+       SF(13, STRS, "names", names, SCH_INTERNAL),
+       SF(14, STR, "CoveredBy", cover, 0),
+       SF(15, U64, "cover_hash", cover_hash, SCH_INTERNAL),
+       SF(16, U32, "cause", cause, SCH_INTERNAL));
 #undef T
 #define T md_acme_account
 SCHEMA(SF(1, STR, "thumbprint", thumbprint, 0),
        SF(2, I64, "paced_until", paced_until, 0),
-       SF(3, BOOL, "only_tokens", only_tokens, SCH_SINCE(MD_RELEASES_LEVEL)),
-       SF(4, STRS, "tokens", tokens, SCH_SINCE(MD_RELEASES_LEVEL)));
+       SF(3, BOOL, "only_tokens", only_tokens, 0),
+       SF(4, STRS, "tokens", tokens, 0));
 #undef T
 #define T md_acme_settings
 SCHEMA(SF(1, STR, "Directory", directory, 0),
@@ -38,8 +37,8 @@ SCHEMA(SF(1, STR, "Directory", directory, 0),
        SF(3, STR, "Root", root, 0),
        SF(4, STR, "EABKeyID", eab_id, 0),
        SF(5, STR, "EABKey", eab_key, SCH_SECRET),
-       SF(6, STR, "DNSProvider", dns_provider, SCH_SINCE(MD_RELEASES_LEVEL)),
-       SF(7, STR, "DNSSecret", dns_secret, SCH_SINCE(MD_RELEASES_LEVEL)),
-       SF(8, STRS, "DNSDomains", dns_domains, SCH_SINCE(MD_RELEASES_LEVEL)),
-       SF(9, U32, "DNSWaitSeconds", dns_wait_s, SCH_SINCE(MD_RELEASES_LEVEL)));
+       SF(6, STR, "DNSProvider", dns_provider, 0),
+       SF(7, STR, "DNSSecret", dns_secret, 0),
+       SF(8, STRS, "DNSDomains", dns_domains, 0),
+       SF(9, U32, "DNSWaitSeconds", dns_wait_s, 0));
 #undef T

@@ -3,7 +3,6 @@
 
 #include "base/core/mem.h"
 #include "base/spec/shipped.h"
-#include "control/model/objects/levels.h"
 #include "control/model/stacks/release.h"
 
 static const char *const state_texts[] = { "pending", "deploying", "deployed", "failed", "suspended" };
@@ -23,7 +22,7 @@ SCHEMA(SF(1, STR, "URL", url, SCH_ALWAYS),
        SF(10, STR, "RegistrySecret", registry_secret, 0),
        SF(11, STR, "WebhookSecret", webhook_secret, 0),
        SF(12, STR, "KnownHosts", known_hosts, 0),
-       SF(13, MAP, "FileSecrets", file_secrets, SCH_SINCE(SHIPPED_LEVEL)));
+       SF(13, MAP, "FileSecrets", file_secrets, 0));
 #undef T
 
 #define T md_follow_status
@@ -34,8 +33,8 @@ SCHEMA(SF_ENUM(1, "State", state, &md_follow_state_names, SCH_ALWAYS),
        SF(5, STR, "Log", log, SCH_ALWAYS),
        SF(6, STR, "FetchError", fetch_error, SCH_ALWAYS),
        SF(7, STR, "host_keys", host_keys, SCH_INTERNAL),
- SF(8, U64, "Release", release, SCH_SINCE(MD_STATES_LEVEL)),
-       SF(9, STRS, "bases", bases, SCH_INTERNAL | SCH_SINCE(MD_FOLDERS_LEVEL)));
+ SF(8, U64, "Release", release, 0),
+       SF(9, STRS, "bases", bases, SCH_INTERNAL));
 #undef T
 
 #define T md_notify
@@ -49,7 +48,7 @@ SCHEMA(SF(1, STR, "URL", url, SCH_ALWAYS),
 
 #define T md_follow
 SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
-       SF(2, STR, "Stack", stack, SCH_ALWAYS | SCH_SINCE(MD_RELEASES_LEVEL)),
+       SF(2, STR, "Stack", stack, SCH_ALWAYS),
        SF_PTR(3, "Repository", repository, md_repository, 0),
        SF(4, U64, "generation", generation, SCH_INTERNAL),
        SF_OBJ(5, "Status", status, md_follow_status, 0),

@@ -2,7 +2,6 @@
 #include "control/model/stacks/release.h"
 
 #include "base/core/mem.h"
-#include "control/model/objects/levels.h"
 
 static const char *const states[MD_RELEASE_STATE_MAX] = { "running", "completed", "failed", "superseded" };
 static const char *const actions[MD_ACTION_MAX] = { "keep", "create", "update", "remove" };
@@ -34,7 +33,7 @@ static SCHEMA(SF(1, STR, "Name", name, SCH_ALWAYS),
 
 #define T md_release
 SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
-       SF(2, STR, "name", name, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
+       SF(2, STR, "name", name, SCH_INTERNAL),
        SF(3, STR, "Stack", stack, SCH_ALWAYS),
        SF(4, U64, "Number", number, SCH_ALWAYS),
        SF(5, STR, "Author", author, SCH_ALWAYS),
@@ -46,7 +45,7 @@ SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(11, I64, "Timeout", timeout, 0),
        SF(12, BOOL, "HasSource", has_source, SCH_ALWAYS),
        SF(13, BOOL, "OnlyScales", only_scales, 0),
-       SF(15, BOOL, "Unchanged", unchanged, SCH_SINCE(MD_STATES_LEVEL)),
+       SF(15, BOOL, "Unchanged", unchanged, 0),
        SF_LIST(14, "Services", steps, md_release_step, SCH_ALWAYS));
 #undef T
 
@@ -57,7 +56,7 @@ static SCHEMA(SF_OBJ(1, "Spec", spec, md_service_spec, SCH_ALWAYS),
 
 #define T md_release_plan
 SCHEMA(SF_OBJ(1, "meta", meta, md_meta, SCH_INTERNAL),
-       SF_LIST(2, "Services", services, md_planned_service, SCH_ALWAYS | SCH_SINCE(MD_RELEASES_LEVEL)),
+       SF_LIST(2, "Services", services, md_planned_service, SCH_ALWAYS),
        SF(3, STRS, "networks", networks, SCH_INTERNAL),
        SF(4, STR, "source", source, SCH_INTERNAL));
 #undef T

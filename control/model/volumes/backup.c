@@ -2,7 +2,6 @@
 #include "control/model/volumes/backup.h"
 
 #include "base/core/mem.h"
-#include "control/model/objects/levels.h"
 
 #define T md_backup_spec
 SCHEMA(SF(1, STR, "Repository", repository, 0),
@@ -15,9 +14,9 @@ SCHEMA(SF(1, STR, "Repository", repository, 0),
 #define T md_backup_kept
 SCHEMA(SF(1, STR, "Name", name, SCH_ALWAYS),
        SF(2, BOOL, "Complete", complete, SCH_ALWAYS),
-       SF(3, BOOL, "Damaged", damaged, SCH_SINCE(MD_FOLDERS_LEVEL)),
-       SF(4, STR, "Writer", writer, SCH_SINCE(MD_FOLDERS_LEVEL)),
-       SF(5, STRS, "LeftOut", left_out, SCH_SINCE(MD_FOLDERS_LEVEL)));
+       SF(3, BOOL, "Damaged", damaged, 0),
+       SF(4, STR, "Writer", writer, 0),
+       SF(5, STRS, "LeftOut", left_out, 0));
 #undef T
 
 #define T md_backup_volume
@@ -41,17 +40,17 @@ SCHEMA(SF(1, U64, "Runs", runs, SCH_ALWAYS),
        SF(13, STRS, "Warnings", warnings, SCH_ALWAYS),
        SF_LIST(14, "Kept", kept, md_backup_kept, SCH_ALWAYS),
        SF_LIST(15, "Volumes", volumes, md_backup_volume, SCH_ALWAYS),
-       SF(16, STR, "Progress", progress, SCH_SINCE(MD_FOLDERS_LEVEL)),
-       SF(17, STR, "Waiting", waiting, SCH_SINCE(MD_FOLDERS_LEVEL)),
-       SF(18, STR, "Writer", writer, SCH_SINCE(MD_FOLDERS_LEVEL)),
-       SF(19, STR, "RestoredFrom", restored_from, SCH_SINCE(MD_FOLDERS_LEVEL)),
-       SF(20, TIME, "RestoredAt", restored_at, SCH_SINCE(MD_FOLDERS_LEVEL)),
-       SF(21, BOOL, "Drill", drill, SCH_SINCE(MD_FOLDERS_LEVEL)));
+       SF(16, STR, "Progress", progress, 0),
+       SF(17, STR, "Waiting", waiting, 0),
+       SF(18, STR, "Writer", writer, 0),
+       SF(19, STR, "RestoredFrom", restored_from, 0),
+       SF(20, TIME, "RestoredAt", restored_at, 0),
+       SF(21, BOOL, "Drill", drill, 0));
 #undef T
 
 #define T md_backup
 SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
-       SF_OBJ(2, "Spec", spec, md_backup_spec, SCH_ALWAYS | SCH_SINCE(MD_BACKUP_LEVEL)),
+       SF_OBJ(2, "Spec", spec, md_backup_spec, SCH_ALWAYS),
        SF_OBJ(3, "Status", status, md_backup_status, SCH_ALWAYS | SCH_READONLY),
        SF_PTR(4, "Notify", notify, md_notify, 0));
 #undef T

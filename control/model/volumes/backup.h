@@ -4,7 +4,6 @@
 
 #include "control/model/stacks/follow.h"
 
-#define MD_BACKUP_LEVEL 17
 #define MD_BACKUP_ID "backups000000000000000000" /* of the only object; there is none while backups are off */
 
 struct md_backup_spec {

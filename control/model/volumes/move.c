@@ -2,7 +2,6 @@
 #include "control/model/volumes/move.h"
 
 #include "base/core/mem.h"
-#include "control/model/objects/levels.h"
 
 static const char *const state_texts[] = {
 	"copying", "paused", "stopping", "finishing", "starting", "done", "cancelled"
@@ -12,7 +11,7 @@ const struct sch_enum md_move_state_names = { state_texts, ARRAY_SIZE(state_text
 
 #define T md_move
 SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
-       SF(2, STRS, "Volumes", volumes, SCH_ALWAYS | SCH_SINCE(MD_MOVES_LEVEL)),
+       SF(2, STRS, "Volumes", volumes, SCH_ALWAYS),
        SF(3, ID, "From", from, 0),
        SF(4, ID, "To", to, 0),
        SF(5, BOOL, "Drain", drain, SCH_ALWAYS),
@@ -32,7 +31,7 @@ SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(19, U32, "stops", stops, SCH_INTERNAL),
        SF(20, I64, "stopped_at", stopped_at, SCH_INTERNAL),
        SF(21, I64, "retry_at", retry_at, SCH_INTERNAL),
-       SF(22, U64, "generation", generation, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)));
+       SF(22, U64, "generation", generation, SCH_INTERNAL));
 #undef T
 #define T wire_move
 SCHEMA(SF(1, ID, "id", id, 0),

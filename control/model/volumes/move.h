@@ -9,7 +9,6 @@
 #include "base/core/map.h"
 #include "control/model/objects/volume_stamp.h"
 
-#define MD_MOVES_LEVEL 6
 
 enum md_move_state : int {
 	MD_MOVE_COPYING,   /* passes run while the tasks do */

@@ -2,7 +2,6 @@
 #include "control/model/volumes/restore.h"
 
 #include "base/core/mem.h"
-#include "control/model/objects/levels.h"
 
 static const char *const arrivals[] = { "waits", "restored", "kept", "given up" };
 _Static_assert(ARRAY_SIZE(arrivals) == MD_ARRIVAL_MAX, "one text a state");
@@ -27,7 +26,7 @@ SCHEMA(SF(1, STR, "name", name, 0),
 
 #define T md_restore
 SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
-       SF(2, STR, "Backup", backup, SCH_ALWAYS | SCH_SINCE(MD_IDENTITY_LEVEL)),
+       SF(2, STR, "Backup", backup, SCH_ALWAYS),
        SF(3, BOOL, "Whole", whole, SCH_ALWAYS),
        SF(4, TIME, "StartedAt", started_at, 0),
        SF_LIST(5, "Volumes", volumes, md_restored, SCH_ALWAYS),

@@ -14,7 +14,6 @@
 #include "control/model/volumes/plugins.h"
 #include "control/model/volumes/stamp.h"
 #include "control/model/container/tmpl.h"
-#include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
 #include "control/model/labels/slots.h"
@@ -48,37 +47,37 @@ SCHEMA(SF(1, ID, "NodeID", node, SCH_ALWAYS),
        SF(11, STRS, "Containers", containers, SCH_ALWAYS),
        SF(12, I64, "stored_at", stored_at, SCH_INTERNAL),
        SF_BIT(20, "moved", role, COPY_BIT_MOVED, SCH_INTERNAL),
-       SF_BIT(21, "standby", role, COPY_BIT_STANDBY, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF_BIT(22, "diverged", role, COPY_BIT_DIVERGED, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF(23, U64, "generation", generation, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF(24, STR, "group", group, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF(25, I64, "refresh_ns", refresh_ns, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF(26, STR, "error", error, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF(27, BOOL, "missing", missing, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF(28, BOOL, "anonymous", anonymous, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF(29, U64, "on_disk", on_disk, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF(30, STR, "driver", driver, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF(31, I64, "used", used, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF(32, I64, "taken_at", taken_at, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF(33, I64, "every_ns", every_ns, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF(34, BOOL, "failover", failover, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF(35, BOOL, "unseen", unseen, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF_OBJ(36, "pass", pass, md_pass, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
-       SF_LIST(37, "passes", passes, md_pass, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
-       SF_ENUM(38, "takeover", takeover, &takeover_names, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
-       SF(39, STR, "no_failover", no_failover, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
-       SF(40, I64, "seen_at", seen_at, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
-       SF(41, I64, "max_age_ns", max_age_ns, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
-       SF(42, BOOL, "deleted", deleted, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
-       SF(43, BOOL, "accepts", accepts, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
-       SF(44, BOOL, "file", file, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
-       SF(45, BOOL, "written", written, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
-       SF(46, STR, "moved_from", moved_from, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
-       SF(47, BOOL, "linked", linked, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
-       SF_LIST(48, "members", members, md_volume_member, SCH_INTERNAL | SCH_SINCE(MD_GATE_LEVEL)));
+       SF_BIT(21, "standby", role, COPY_BIT_STANDBY, SCH_INTERNAL),
+       SF_BIT(22, "diverged", role, COPY_BIT_DIVERGED, SCH_INTERNAL),
+       SF(23, U64, "generation", generation, SCH_INTERNAL),
+       SF(24, STR, "group", group, SCH_INTERNAL),
+       SF(25, I64, "refresh_ns", refresh_ns, SCH_INTERNAL),
+       SF(26, STR, "error", error, SCH_INTERNAL),
+       SF(27, BOOL, "missing", missing, SCH_INTERNAL),
+       SF(28, BOOL, "anonymous", anonymous, SCH_INTERNAL),
+       SF(29, U64, "on_disk", on_disk, SCH_INTERNAL),
+       SF(30, STR, "driver", driver, SCH_INTERNAL),
+       SF(31, I64, "used", used, SCH_INTERNAL),
+       SF(32, I64, "taken_at", taken_at, SCH_INTERNAL),
+       SF(33, I64, "every_ns", every_ns, SCH_INTERNAL),
+       SF(34, BOOL, "failover", failover, SCH_INTERNAL),
+       SF(35, BOOL, "unseen", unseen, SCH_INTERNAL),
+       SF_OBJ(36, "pass", pass, md_pass, SCH_INTERNAL),
+       SF_LIST(37, "passes", passes, md_pass, SCH_INTERNAL),
+       SF_ENUM(38, "takeover", takeover, &takeover_names, SCH_INTERNAL),
+       SF(39, STR, "no_failover", no_failover, SCH_INTERNAL),
+       SF(40, I64, "seen_at", seen_at, SCH_INTERNAL),
+       SF(41, I64, "max_age_ns", max_age_ns, SCH_INTERNAL),
+       SF(42, BOOL, "deleted", deleted, SCH_INTERNAL),
+       SF(43, BOOL, "accepts", accepts, SCH_INTERNAL),
+       SF(44, BOOL, "file", file, SCH_INTERNAL),
+       SF(45, BOOL, "written", written, SCH_INTERNAL),
+       SF(46, STR, "moved_from", moved_from, SCH_INTERNAL),
+       SF(47, BOOL, "linked", linked, SCH_INTERNAL),
+       SF_LIST(48, "members", members, md_volume_member, SCH_INTERNAL));
 #undef T
 #define T md_volume_user
-SCHEMA(SF(1, STR, "service", service, SCH_SINCE(MD_IDENTITY_LEVEL)),
+SCHEMA(SF(1, STR, "service", service, 0),
        SF(2, STR, "stack", stack, 0),
        SF(3, ID, "id", id, 0),
        SF(4, STR, "target", target, 0),
@@ -86,15 +85,15 @@ SCHEMA(SF(1, STR, "service", service, SCH_SINCE(MD_IDENTITY_LEVEL)),
 #undef T
 #define T md_volume
 SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
-       SF(2, STR, "Name", name, SCH_ALWAYS | SCH_SINCE(MD_VOLUMES_LEVEL)),
+       SF(2, STR, "Name", name, SCH_ALWAYS),
        SF_LIST(3, "Copies", copies, md_volume_copy, SCH_ALWAYS),
        SF(4, BOOL, "forgotten", forgotten, SCH_INTERNAL),
-       SF(5, U64, "chosen", chosen, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF(13, U64, "chosen_before", chosen_before, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
-       SF(14, STR, "path", path, SCH_INTERNAL | SCH_SINCE(MD_FOLDERS_LEVEL)),
-       SF(15, BOOL, "unsaved", unsaved, SCH_INTERNAL | SCH_SINCE(MD_FOLDERS_LEVEL)),
-       SF_LIST(16, "users", users, md_volume_user, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
-       SF(17, BOOL, "made_empty", made_empty, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)));
+       SF(5, U64, "chosen", chosen, SCH_INTERNAL),
+       SF(13, U64, "chosen_before", chosen_before, SCH_INTERNAL),
+       SF(14, STR, "path", path, SCH_INTERNAL),
+       SF(15, BOOL, "unsaved", unsaved, SCH_INTERNAL),
+       SF_LIST(16, "users", users, md_volume_user, SCH_INTERNAL),
+       SF(17, BOOL, "made_empty", made_empty, SCH_INTERNAL));
 #undef T
 
 /* ---- copies ---- */

@@ -17,7 +17,7 @@
 #define MD_FOLDER_WAITS "waits for folder"
 static inline bool md_task_awaits_volume(const struct md_task *t)
 {
-	return md_task_cause(t) == CAUSE_AWAITS_VOLUME || md_task_cause(t) == CAUSE_AWAITS_MOVE;
+	return t->status.cause == CAUSE_AWAITS_VOLUME || t->status.cause == CAUSE_AWAITS_MOVE;
 }
 
 /* A standby becomes the copy in use when a task has put its generation on the disk (features/volumes/moves/failover.h). */

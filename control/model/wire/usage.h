@@ -9,7 +9,6 @@
 #include "control/model/objects/common.h"
 
 #define WIRE_USAGE "usage"
-#define WIRE_USAGE_LEVEL 7 /* of the nodes that know the call */
 
 struct wire_task_usage {
 	task_id task;

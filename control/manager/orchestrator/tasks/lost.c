@@ -166,7 +166,7 @@ bool lost_keep_history(struct reconcile *rec, struct slot *s, struct view *v)
 
 bool lost_with_node(const struct md_task *t)
 {
-	return t->status.state == MD_TASK_ORPHANED && md_task_cause(t) == CAUSE_NODE_REMOVED;
+	return t->status.state == MD_TASK_ORPHANED && t->status.cause == CAUSE_NODE_REMOVED;
 }
 
 bool lost_ends_slot(struct reconcile *rec, const struct slot *s)

@@ -237,7 +237,7 @@ static void a_drain_ends_the_wait_for_a_machine(void **state)
 	(void)state;
 	begin(&w, never_twice, NULL);
 	world_run(&w);
-	assert_int_equal(md_task_cause(newest(&w, "a")), CAUSE_AWAITS_NODE);
+	assert_int_equal(newest(&w, "a")->status.cause, CAUSE_AWAITS_NODE);
 	EDIT_NODE(&w, "n0", n->spec.availability = MD_AVAIL_DRAIN);
 	world_run(&w);
 	assert_int_equal(on_node(&w, "n1"), 1);

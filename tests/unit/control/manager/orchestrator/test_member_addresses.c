@@ -210,7 +210,7 @@ static void lose_and_remove(struct world *w, node_id node)
 	WORLD_EDIT(w, STORE_NODE, node.s, struct md_node, n, n->status.state = MD_NODE_DOWN);
 	world_run_for(w, A_WHILE);
 	assert_running(w, "db", NULL, 0);
-	assert_int_equal(md_task_cause(in_slot(w, 1)), CAUSE_AWAITS_MEMBER);
+	assert_int_equal(in_slot(w, 1)->status.cause, CAUSE_AWAITS_MEMBER);
 
 	delete_object(w, STORE_NODE, node.s);
 	assert_running(w, "db", NULL, 1);

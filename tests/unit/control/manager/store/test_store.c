@@ -570,7 +570,32 @@ static void set_level(struct store *s, unsigned level)
 	commit(s, tx);
 }
 
-/* What is new waits for the level at which all managers understand it. A store above this program's level is refused. */
+struct part {
+	char *known, *added;
+};
+struct whole {
+	SCH_LIST(struct part) parts;
+};
+#define T part
+static SCHEMA(SF(1, STR, "known", known, 0), SF(2, STR, "added", added, SCH_SINCE(STORE_LEVEL_OLDEST + 1)));
+#undef T
+#define T whole
+static SCHEMA(SF_LIST(1, "parts", parts, part, 0));
+#undef T
+
+/* What is new waits for the level at which all managers understand it. */
+static void test_a_field_of_the_next_level(void **)
+{
+	SCH_LOCAL(whole, w);
+	LIST_ADD(&w.parts)->known = xstrdup("x");
+	assert_null(sch_newer(&whole_schema, &w, STORE_LEVEL_OLDEST));
+
+	LIST_ADD(&w.parts)->added = xstrdup("x");
+	assert_string_equal(sch_newer(&whole_schema, &w, STORE_LEVEL_OLDEST), "added");
+	assert_null(sch_newer(&whole_schema, &w, STORE_LEVEL_OLDEST + 1));
+}
+
+/* A store above this program's level is refused. */
 static void test_levels(void **state)
 {
 	struct store *s = *state;
@@ -579,21 +604,15 @@ static void test_levels(void **state)
 	store_tx_create(tx, STORE_CLUSTER, "c");
 	commit(s, tx);
 	assert_int_equal(store_level(s), 1);
+	set_level(s, store_level_known);
 	tx = store_tx_new(s, 1);
 	struct md_cluster *c = store_tx_edit(tx, STORE_CLUSTER, "c");
-	assert_null(store_tx_newer(tx));
-	bytes_set(&c->next_root_key, "k", 1);
-	assert_string_equal(store_tx_newer(tx), "next_root_key");
-	store_tx_free(tx);
-	set_level(s, 2);
-	tx = store_tx_new(s, 1);
-	c = store_tx_edit(tx, STORE_CLUSTER, "c");
 	bytes_set(&c->next_root_key, "k", 1);
 	assert_null(store_tx_newer(tx));
 	c->level = store_level_known + 1;
 	assert_int_equal(apply(s, tx, &err), MESH_E_CORRUPT);
 	assert_non_null(strstr(err.msg, "a newer version of meshd wrote this"));
-	assert_int_equal(store_level(s), 2);
+	assert_int_equal(store_level(s), store_level_known);
 }
 
 #define T(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
@@ -616,6 +635,7 @@ int main(void)
 		T(test_snapshot_round_trip),
 		T(test_snapshot_restore_in_use),
 		T(test_bad_commands),
+		T(test_a_field_of_the_next_level),
 		T(test_levels),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
