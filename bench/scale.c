@@ -315,7 +315,7 @@ static void frame_of(uint8_t f[64])
 	ip->daddr = inet_addr(SELF);
 	for (int i = 0; i < 10; i++)
 		sum += ((const uint16_t *)(const void *)ip)[i];
-	ip->check = (uint16_t) ~((sum & 0xffff) + (sum >> 16));
+	ip->check = (uint16_t)~((sum & 0xffff) + (sum >> 16));
 	f[46] = 5 << 4;
 	f[47] = 16; /* ACK */
 }

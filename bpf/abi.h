@@ -469,7 +469,7 @@ struct abi_port {
 _Static_assert(sizeof(struct abi_port) == 28, "port");
 #define ABI_PUBLISHED (3 * 65536)
 /* The low and the high bit tell TCP (6), UDP (17) and SCTP (132) apart. */
-#define ABI_PUBLISHED_AT(proto, port) ((((proto)&1) | ((proto) >> 6 & 2)) << 16 | (port))
+#define ABI_PUBLISHED_AT(proto, port) ((((proto) & 1) | ((proto) >> 6 & 2)) << 16 | (port))
 struct abi_published {
 	__u32 service;
 	__be16 target;
@@ -490,7 +490,7 @@ struct abi_node {
 };
 _Static_assert(sizeof(struct abi_node) == 16, "node");
 #define ABI_NODE_CACHE 1024
-#define ABI_NODE_CACHE_SLOT(addr) ((__u32)(addr)*0x9e3779b1U >> 22)
+#define ABI_NODE_CACHE_SLOT(addr) ((__u32)(addr) * 0x9e3779b1U >> 22)
 
 /*
  * "underlay6": HASH, abi_addr -> abi_addr, where nodes reach each other by IPv6: the name of each node to its address, and
@@ -880,10 +880,7 @@ enum abi_probe_kind {
 	PROBE_REFUSED,
 	PROBE_PASSED, /* answers a segment that came by a shortcut; the token is its two sequence numbers */
 };
-#define ABI_PROBER_MAC                                                                                                 \
-	{                                                                                                              \
-		0x02, 0x50, 0, 0, 0, 3                                                                                 \
-	}
+#define ABI_PROBER_MAC { 0x02, 0x50, 0, 0, 0, 3 }
 
 /*
  * TCP shortcuts (docs/internals/tcp-shortcut.md). A stream is one direction of a connection: all that its segments lose
@@ -933,7 +930,7 @@ struct abi_label_key {
  */
 #define ABI_BULK_BYTES (256 << 10)
 #define ABI_BULK_SLOTS 1024
-#define ABI_BULK_HASH(node, sport, dport) (((node)*0x85ebca77U ^ ((__u32)(sport) << 16 | (dport))) * 0x9e3779b1U)
+#define ABI_BULK_HASH(node, sport, dport) (((node) * 0x85ebca77U ^ ((__u32)(sport) << 16 | (dport))) * 0x9e3779b1U)
 #define ABI_BULK_SLOT(hash) ((hash) >> 22)
 struct abi_bulk {
 	__u32 hash, bytes; /* kernel */

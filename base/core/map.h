@@ -106,7 +106,7 @@ void *map_ensure(struct map *m, const char *key, size_t size);
 /* Removes an element and keeps the order of the others. */
 #define vec_remove(v, i)                                                                                               \
 	do {                                                                                                           \
-		memmove(&(v)->data[i], &(v)->data[(i) + 1], ((v)->len - (i)-1) * sizeof(*(v)->data));                  \
+		memmove(&(v)->data[i], &(v)->data[(i) + 1], ((v)->len - (i) - 1) * sizeof(*(v)->data));                \
 		(v)->len--;                                                                                            \
 	} while (0)
 /* Removes the first element that is equal to item, if there is one. */

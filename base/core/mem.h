@@ -38,7 +38,7 @@ void free_secret(char *s);
 
 #define XNEW(type) ((type *)xcalloc(1, sizeof(type)))
 #define ARRAY_SIZE(a) (sizeof(a) / sizeof((a)[0]))
-#define CONTAINER_OF(ptr, type, member) ((type *)((char *)(ptr)-offsetof(type, member)))
+#define CONTAINER_OF(ptr, type, member) ((type *)((char *)(ptr) - offsetof(type, member)))
 
 /* Variables that are freed at the end of their scope: CLEAN_FREE char *s = ...; TAKE(s) passes s on instead. */
 static inline void mesh_clean_free(void *pp)

@@ -122,7 +122,7 @@ struct schema {
 #define SF_ENUM(tag_, json_, member_, names_, flags_)                                                                  \
 	SF_ROW(tag_, SCH_ENUM, json_, member_, flags_, SCH_HOLDS_ENUM(SCH_MEMBER(member_)), .names = (names_))
 /* The member is an int whose values have names, such as the kernel's number of a protocol. */
-#define SF_NAMED(tag_, json_, member_, names_, flags_) \
+#define SF_NAMED(tag_, json_, member_, names_, flags_)                                                                 \
 	SF_ROW(tag_, SCH_ENUM, json_, member_, flags_, SCH_IS(SCH_MEMBER(member_), int), .names = (names_))
 #define SF_BIT(tag_, json_, member_, mask_, flags_)                                                                    \
 	SF_ROW(tag_, SCH_BIT, json_, member_, flags_, SCH_HOLDS_ENUM(SCH_MEMBER(member_)), .mask = (mask_))
@@ -139,12 +139,18 @@ struct schema {
 	       .sub = (sub_))
 
 #define SF_ROW(tag_, type_, json_, member_, flags_, fits_, ...)                                                        \
-	{ .tag = (tag_), .type = (type_), .flags = (flags_), .name = (json_), .off = SCH_OFFSET(member_, fits_), __VA_ARGS__ }
+	{ .tag = (tag_),                                                                                               \
+	  .type = (type_),                                                                                             \
+	  .flags = (flags_),                                                                                           \
+	  .name = (json_),                                                                                             \
+	  .off = SCH_OFFSET(member_, fits_),                                                                           \
+	  __VA_ARGS__ }
 #define SCH_OFFSET(member_, fits_)                                                                                     \
-	(offsetof(struct T, member_) + 0 * sizeof(struct {                                                             \
-		static_assert(fits_, "the type in this row is not the type of the member " #member_);                  \
-		char unused;                                                                                           \
-	}))
+	(offsetof(struct T, member_) +                                                                                 \
+	 0 * sizeof(struct {                                                                                           \
+		 static_assert(fits_, "the type in this row is not the type of the member " #member_);                 \
+		 char unused;                                                                                          \
+	 }))
 #define SCH_MEMBER(member_) (((struct T *)nullptr)->member_)
 #define SCH_IS(m, type) _Generic(&(m), typeof(type) *: true, default: false)
 
@@ -166,7 +172,8 @@ struct schema {
 #define SCH_HOLDS_MAP(m) SCH_IS(m, struct str_map)
 #define SCH_HOLDS_OBJ(m, type) SCH_IS(m, type)
 #define SCH_HOLDS_PTR(m, type) SCH_IS(m, type *)
-#define SCH_HOLDS_LIST_OF(m, type) (SCH_IS((m).v, type *) && SCH_IS((m).n, size_t) && sizeof(m) == sizeof(struct str_list))
+#define SCH_HOLDS_LIST_OF(m, type)                                                                                     \
+	(SCH_IS((m).v, type *) && SCH_IS((m).n, size_t) && sizeof(m) == sizeof(struct str_list))
 /* An enum is compatible with its underlying type. Unlike that type, it is not compatible with another enum. */
 enum sch_any_int : int { SCH_ANY_INT };
 enum sch_any_unsigned : unsigned { SCH_ANY_UNSIGNED };

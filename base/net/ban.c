@@ -9,7 +9,7 @@ static struct ip_addr masked(const struct ip_addr *ip, unsigned bits)
 {
 	struct ip_addr out = *ip;
 	for (unsigned i = bits; i < 128; i++)
-		out.b[i / 8] &= (uint8_t) ~(0x80u >> i % 8);
+		out.b[i / 8] &= (uint8_t)~(0x80u >> i % 8);
 	return out;
 }
 

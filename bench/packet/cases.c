@@ -16,7 +16,7 @@
 #define OTHER_ADDRESS PROG_UPLINK, "up0", "10.64.0.0", "10.99.0.1", 0, 8081
 #define TUNNELLED                                                                                                      \
 	PROG_VXLAN, "vx", "10.80.0.0", "172.31.9.12", 0, 8081, TCP, ACK, .smac = FROM_N2, .dmac = TASK_MAC,            \
-									 .vni = INGRESS_VNI
+		.vni = INGRESS_VNI
 #define ANSWER_TO(client) PROG_TASK, "h1", "10.0.0.11", client, 80, 0, TCP, ACK, WRAP_DST, .smac = TASK_MAC
 #define ANSWER ANSWER_TO("10.80.0.0")
 #define OF_TASK(to, sport, dport) PROG_TASK, "h0", "10.0.1.11", to, sport, dport, TCP, ACK, .smac = "02:42:0a:00:01:0b"

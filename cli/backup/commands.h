@@ -6,11 +6,6 @@
 
 extern const struct command backup_job_command, backup_restore_command;
 
-#define REPOSITORY_FLAG                                                                                                \
-	{                                                                                                              \
-		"repository", 0, F_STR, "url", NULL, "restic's repository, such as s3:https://HOST/BUCKET"             \
-	}
+#define REPOSITORY_FLAG { "repository", 0, F_STR, "url", NULL, "restic's repository, such as s3:https://HOST/BUCKET" }
 #define ENV_FILE_FLAG                                                                                                  \
-	{                                                                                                              \
-		"env-file", 0, F_STR, "file", NULL, "File with RESTIC_PASSWORD and the repository's credentials"       \
-	}
+	{ "env-file", 0, F_STR, "file", NULL, "File with RESTIC_PASSWORD and the repository's credentials" }

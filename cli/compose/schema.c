@@ -14,10 +14,7 @@
 
 /* ---- the keys, in the order docker prints them ------------------------------------------------------ */
 
-#define END                                                                                                            \
-	{                                                                                                              \
-		NULL                                                                                                   \
-	}
+#define END { NULL }
 
 static const struct key credential_spec_keys[] = {
 	{ "config", SH_STR }, { "file", SH_STR }, { "registry", SH_STR }, END

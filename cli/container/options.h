@@ -15,13 +15,8 @@ int options_body(struct cli *c, bool attached, json_t **out, struct mesh_err *er
 	"device-write-bps device-write-iops ip6 kernel-memory link-local-ip storage-opt"
 
 #define DETACH_KEYS_FLAG                                                                                               \
-	{                                                                                                              \
-		"detach-keys", 0, F_STR, NULL, NULL, "Keys that leave a terminal running (default ctrl-p,ctrl-q)"      \
-	}
-#define SIG_PROXY_FLAG                                                                                                 \
-	{                                                                                                              \
-		"sig-proxy", 0, F_BOOL, NULL, "true", "Pass signals on to the container"                               \
-	}
+	{ "detach-keys", 0, F_STR, NULL, NULL, "Keys that leave a terminal running (default ctrl-p,ctrl-q)" }
+#define SIG_PROXY_FLAG { "sig-proxy", 0, F_BOOL, NULL, "true", "Pass signals on to the container" }
 
 /* RUN(...) encloses the rows that only run has. */
 /* clang-format off */

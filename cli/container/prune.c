@@ -103,9 +103,7 @@ static int run_system(struct cli *c, struct mesh_err *err)
 
 #define PRUNE_FLAGS                                                                                                    \
 	{ "filter", 0, F_LIST, "filter", NULL, "Only what matches (until=24h, label=KEY=VALUE)" },                     \
-	{                                                                                                              \
-		"force", 'f', F_BOOL, NULL, NULL, "Do not prompt for confirmation"                                     \
-	}
+		{ "force", 'f', F_BOOL, NULL, NULL, "Do not prompt for confirmation" }
 static const struct flag container_flags[] = { PRUNE_FLAGS };
 static const struct flag builder_flags[] = {
 	{ "all", 'a', F_BOOL, NULL, NULL, "For Docker's engine; meshd always removes all of it" },

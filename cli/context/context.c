@@ -358,9 +358,7 @@ static int run_inspect(struct cli *c, struct mesh_err *err)
 
 #define ENDPOINT_FLAGS                                                                                                 \
 	{ "description", 0, F_STR, NULL, NULL, "Description of the context" },                                         \
-	{                                                                                                              \
-		"docker", 0, F_LIST, "fields", NULL, "The daemon: host=ADDRESS[,ca=FILE,cert=FILE,key=FILE]"           \
-	}
+		{ "docker", 0, F_LIST, "fields", NULL, "The daemon: host=ADDRESS[,ca=FILE,cert=FILE,key=FILE]" }
 static const struct flag create_flags[] = {
 	ENDPOINT_FLAGS,
 	{ "from", 0, F_STR, NULL, NULL, "Copy this context", "context" },

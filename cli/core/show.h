@@ -60,19 +60,7 @@ typedef void (*frame_fn)(void *arg, int stream, const uint8_t *p, size_t n);
 int frames_feed(struct frames *f, const uint8_t *p, size_t n, frame_fn fn, void *arg,
                 struct mesh_err *err) MESH_MUST_CHECK;
 
-#define FORMAT_LIST_FLAG                                                                                               \
-	{                                                                                                              \
-		"format", 0, F_STR, NULL, NULL, "'table', 'table TEMPLATE', 'json' or a Go template"                   \
-	}
-#define FORMAT_ITEM_FLAG                                                                                               \
-	{                                                                                                              \
-		"format", 'f', F_STR, NULL, NULL, "'json' or a Go template"                                            \
-	}
-#define FILTER_FLAG(example)                                                                                           \
-	{                                                                                                              \
-		"filter", 'f', F_LIST, "filter", NULL, "Only what matches (" example ")"                               \
-	}
-#define QUIET_IDS_FLAG                                                                                                 \
-	{                                                                                                              \
-		"quiet", 'q', F_BOOL, NULL, NULL, "Only display IDs"                                                   \
-	}
+#define FORMAT_LIST_FLAG { "format", 0, F_STR, NULL, NULL, "'table', 'table TEMPLATE', 'json' or a Go template" }
+#define FORMAT_ITEM_FLAG { "format", 'f', F_STR, NULL, NULL, "'json' or a Go template" }
+#define FILTER_FLAG(example) { "filter", 'f', F_LIST, "filter", NULL, "Only what matches (" example ")" }
+#define QUIET_IDS_FLAG { "quiet", 'q', F_BOOL, NULL, NULL, "Only display IDs" }

@@ -20,7 +20,7 @@
 #define SESSION_STREAMS 64                  /* open at a time */
 #define LINK_NS (10 * 60 * NS_PER_SEC)      /* the life of a ticket, and of the code that a browser is started with */
 #define SESSION_NS (12 * 3600 * NS_PER_SEC) /* the life of a session from a ticket */
-#define ANY_UID ((uid_t)-1)
+#define ANY_UID ((uid_t) - 1)
 
 struct session {
 	char cookie[SECRET_TEXT], token[SECRET_TEXT];

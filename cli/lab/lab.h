@@ -47,7 +47,7 @@ struct lab {
 	int index;           /* third octet of 172.31.<index>.0/24 */
 	int nodes, managers; /* of "lab up"; 0 if the machine driver has made the lab */
 	enum lab_topology topology;
-	bool ready;          /* "lab up" has completed */
+	bool ready; /* "lab up" has completed */
 	bool init;
 	bool xdp;                                       /* runs meshd --xdp on, with links that allow it */
 	bool ipv6;                                      /* the nodes have no IPv4 addresses */

@@ -256,10 +256,12 @@ static int run_restore(struct cli *c, struct mesh_err *err)
 }
 
 #define PASSPHRASE_FLAG                                                                                                \
-	{                                                                                                              \
-		"passphrase-file", 0, F_STR, NULL, NULL,                                                               \
-			"File whose first line is the passphrase; without it, the terminal is asked"                   \
-	}
+	{ "passphrase-file",                                                                                           \
+	  0,                                                                                                           \
+	  F_STR,                                                                                                       \
+	  NULL,                                                                                                        \
+	  NULL,                                                                                                        \
+	  "File whose first line is the passphrase; without it, the terminal is asked" }
 
 static const struct flag backup_flags[] = { PASSPHRASE_FLAG };
 

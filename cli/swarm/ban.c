@@ -88,10 +88,7 @@ static int ban_ls(struct cli *c, struct mesh_err *err)
 	return list_print(&view, rows, flag_str(c, "format"), flag_bool(c, "quiet"), err);
 }
 
-#define FILE_FLAG                                                                                                      \
-	{                                                                                                              \
-		"file", 0, F_STR, "file", NULL, "Read an address from each line ('-': standard input)"                 \
-	}
+#define FILE_FLAG { "file", 0, F_STR, "file", NULL, "Read an address from each line ('-': standard input)" }
 static const struct flag add_flags[] = {
 	FILE_FLAG,
 	{ "for", 0, F_DURATION, NULL, NULL, "How long the ban lasts (default: until it is removed)" },

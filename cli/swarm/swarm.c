@@ -334,9 +334,10 @@ static int run_unlock(struct cli *c, struct mesh_err *err)
 
 #define MANAGERS_FLAG                                                                                                  \
 	{                                                                                                              \
-		"managers", 0, F_STR, "3|5|7|off", "off",                                                              \
-			"Keep so many managers alive: a worker takes the place of one that is gone for a minute",      \
-			"3 5 7 off"                                                                                    \
+		"managers", 0,                                                                                         \
+		F_STR,      "3|5|7|off",                                                                               \
+		"off",      "Keep so many managers alive: a worker takes the place of one that is gone for a minute",  \
+		"3 5 7 off"                                                                                            \
 	}
 
 static const struct flag init_flags[] = {

@@ -30,7 +30,7 @@ static void skip(struct text *t, const char *chars)
 static size_t word(struct text *t, char *out, size_t size)
 {
 	size_t n = 0;
-	for (; t->p<t->end && * t->p> ' ' && *t->p < 127 && !strchr("=,\"", *t->p); t->p++)
+	for (; t->p < t->end && *t->p > ' ' && *t->p < 127 && !strchr("=,\"", *t->p); t->p++)
 		if (n + 1 < size)
 			out[n++] = *t->p;
 	out[n] = '\0';

@@ -50,7 +50,7 @@ struct doctor_attempt {
 	struct ip_addr source;      /* DOCTOR_OTHER: the client's address as the called node sees it; none: not known */
 	char *what;                 /* "port 8080 of service web at 192.0.2.11" */
 	bool closed;                /* within a task: its node has found that the program has closed this port */
-	enum doctor_end end; /* This field and the next ones are those of struct doctor_result. */
+	enum doctor_end end;        /* This field and the next ones are those of struct doctor_result. */
 	char *error, *local;
 };
 struct doctor_port {

@@ -37,7 +37,7 @@ struct doctor_report {
 	int64_t time; /* ns since 1970, when the node received the question */
 	char *version, *kernel, *driver, *cgroup, *wolfssl;
 	enum cause driver_cause;
-	char *device;          /* the link that carries the data path */
+	char *device; /* the link that carries the data path */
 	uint32_t mtu;
 	struct str_list leftovers;
 	SCH_LIST(struct doctor_peer) peers;

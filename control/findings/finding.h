@@ -37,10 +37,10 @@ enum finding_code { FOUND_NONE, FINDING_CODES(X) FINDING_CODE_MAX };
 
 struct finding {
 	enum severity severity;
-	char *cause;  /* the word of its code, or a word that only a newer node knows */
+	char *cause;        /* the word of its code, or a word that only a newer node knows */
 	enum why_kind kind; /* of the object that it is about */
-	char *name;   /* of that object */
-	char *peer;   /* the second node, if it is about two; the port of a split that is called */
+	char *name;         /* of that object */
+	char *peer;         /* the second node, if it is about two; the port of a split that is called */
 	char *text;
 	struct str_list evidence;
 	char *mend;

@@ -176,12 +176,12 @@ static bool write_ignore_file(const struct build *b)
 		rc = text_plain_bytes(&in, from, NULL);
 	for (char *l = rc ? NULL : strtok_r((char *)(uintptr_t)buf_str(&in), "\r\n", &save); l;
 	     l = strtok_r(NULL, "\r\n", &save)) {
-		bool not = l[strspn(l, " \t")] == '!';
+		bool not= l[strspn(l, " \t")] == '!';
 		l += strspn(l, " \t!");
 		size_t n = strlen(l);
 		while (n && isspace((unsigned char)l[n - 1]))
 			n--;
-		buf_printf(&out, "%s%.*s\n", not ? "!" : "", (int)n, l);
+		buf_printf(&out, "%s%.*s\n", not? "!" : "", (int)n, l);
 	}
 	if (!rc)
 		rc = fs_write(to, buf_str(&out), out.len, 0600, FS_CACHED, NULL);

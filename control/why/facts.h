@@ -56,8 +56,8 @@ enum why_verdict : uint32_t {
 /* Lines of a log that differ only in numbers count as one error. */
 struct why_error {
 	char *text;
-	char *place;      /* This is the program's own frame in the stack trace, or NULL. */
-	bool traced;      /* The error came with a stack trace. */
+	char *place; /* This is the program's own frame in the stack trace, or NULL. */
+	bool traced; /* The error came with a stack trace. */
 	enum why_verdict verdict;
 	uint32_t count;
 	uint32_t lines;            /* So many lines, without frames, have followed its first occurrence. */

@@ -142,7 +142,7 @@ static void keep_newest(const struct inquiry *q, const struct why_outcomes *o,
 
 void why_assess_limits(struct inquiry *q)
 {
-	static struct finding *(*const tell[OUTCOME_RESOURCE_MAX])(struct inquiry * q, const struct reached *r) = {
+	static struct finding *(*const tell[OUTCOME_RESOURCE_MAX])(struct inquiry *q, const struct reached *r) = {
 		[OUTCOME_MEMORY] = tell_memory,
 		[OUTCOME_CPU] = tell_cpu,
 		[OUTCOME_PIDS] = tell_pids,

@@ -29,7 +29,7 @@ void legacy_table_fini(struct legacy_table *t);
 /* -ENOENT: this namespace has no such table. */
 int legacy_read(bool six, const char *name, struct legacy_table *out) MESH_MUST_CHECK;
 
-#define LEGACY_VERDICT(code) (-(code)-1) /* of NF_ACCEPT or NF_DROP */
+#define LEGACY_VERDICT(code) (-(code) - 1) /* of NF_ACCEPT or NF_DROP */
 struct legacy_entry {
 	size_t next;                   /* offset of the next one */
 	bool conditional;              /* it has other matches than out and comments */

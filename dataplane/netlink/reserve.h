@@ -27,7 +27,7 @@ static inline void port_set_add(struct port_set *s, unsigned port)
 
 static inline void port_set_put(struct port_set *s, unsigned port, bool in)
 {
-	s->bits[port / 8] &= (uint8_t) ~(1u << (port % 8));
+	s->bits[port / 8] &= (uint8_t)~(1u << (port % 8));
 	if (in)
 		port_set_add(s, port);
 }

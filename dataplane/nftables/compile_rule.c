@@ -404,7 +404,7 @@ static void assign_dscp(struct rule *r, bool six)
 	uint32_t dscp = scan_number(r->p), shift = six ? 6 : 2;
 	if (dscp > 0x3f)
 		scan_fail(r->p, "a DSCP of 0 to 63");
-	const uint16_t keep = htons((uint16_t) ~(0x3fu << shift)), set = htons((uint16_t)(dscp << shift));
+	const uint16_t keep = htons((uint16_t)~(0x3fu << shift)), set = htons((uint16_t)(dscp << shift));
 	need_header(r, &word);
 	transfer(r, &word, 0, false);
 	bitwise(r, (const uint8_t *)&keep, (const uint8_t *)&set, 2);

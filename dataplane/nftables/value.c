@@ -118,7 +118,7 @@ static void widen(struct value *v, size_t len, unsigned prefix)
 	v->prefix = prefix;
 	memcpy(v->high, v->low, len);
 	for (size_t bit = prefix; bit < 8 * len; bit++) {
-		v->low[bit / 8] &= (uint8_t) ~(0x80 >> bit % 8);
+		v->low[bit / 8] &= (uint8_t)~(0x80 >> bit % 8);
 		v->high[bit / 8] |= 0x80 >> bit % 8;
 	}
 }

@@ -9,10 +9,8 @@
 #include "dataplane/report/host.h"
 
 #define TEXTS_OF(c)                                                                                                    \
-	{                                                                                                              \
-		&(c).name, &(c).state_dir, &(c).run_dir, &(c).cgroup, &(c).data_path_addr, &(c).public_addr,           \
-			&(c).driver, &(c).forwarding, &(c).local_subnet, &(c).shim                                     \
-	}
+	{ &(c).name,        &(c).state_dir, &(c).run_dir,    &(c).cgroup,       &(c).data_path_addr,                   \
+	  &(c).public_addr, &(c).driver,    &(c).forwarding, &(c).local_subnet, &(c).shim }
 
 void node_init(struct node *node, const struct dp_config *c)
 {

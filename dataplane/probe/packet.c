@@ -20,10 +20,7 @@
 #define OUTER6 48
 #define VXLAN 8
 #define MESSAGE_OFF (ABI_PROBE_OFF + sizeof(struct abi_probe))
-#define ANSWER_MAC                                                                                                     \
-	{                                                                                                              \
-		0x02, 0x50, 0, 0, 0, 1                                                                                 \
-	}
+#define ANSWER_MAC { 0x02, 0x50, 0, 0, 0, 1 }
 #define TTL 2 /* the nft driver has a chain for such packets, which ordinary ones do not pass */
 
 static uint32_t way_back(const struct ip_addr *self)

@@ -24,7 +24,7 @@ struct dp_backend_stats {
 	char *name; /* "web.1.<task id>" or the id */
 	char *addr;
 	node_id node;
-	bool local;      /* the task runs here */
+	bool local; /* the task runs here */
 	enum dp_backend_state state;
 	uint32_t weight; /* as in dp_endpoint */
 	struct dp_port_states ejected;

@@ -43,14 +43,14 @@ struct outcome_series {
 	uint64_t gap_ms; /* the longest pause between two */
 };
 struct outcome_call {
-	bool inbound;  /* such a row has only answered connections: failures are in the row of the caller */
+	bool inbound; /* such a row has only answered connections: failures are in the row of the caller */
 	enum outcome_peer kind;
 	char *peer;    /* the service's name, the address, or else the name of the kind */
 	uint16_t port; /* of the called end */
 	uint64_t n[OUTCOME_MAX];
 	uint64_t first_answered_ms, answered_ms;
 	struct outcome_series failures; /* since the last answer */
-	enum outcome failure; /* of the last one */
+	enum outcome failure;           /* of the last one */
 	char *reason;                   /* of the last one if it was dropped, as in "meshctl drops" */
 	bool requests;                  /* The row counts no connections, but requests that the proxy has refused. */
 	char *host;                     /* the name for which the task was given an outside address; NULL: none */

@@ -88,10 +88,10 @@ struct dp_network {
 struct dp_endpoint {
 	task_id task;
 	network_id network;
-	service_id service;    /* empty for standalone containers */
-	node_id node;          /* empty: this node */
-	char *addr;            /* "10.0.1.5", no prefix */
-	char *addr6;           /* on a macvlan or ipvlan network; may be NULL */
+	service_id service; /* empty for standalone containers */
+	node_id node;       /* empty: this node */
+	char *addr;         /* "10.0.1.5", no prefix */
+	char *addr6;        /* on a macvlan or ipvlan network; may be NULL */
 	enum dp_backend_state state;
 	uint32_t weight;       /* percent, if its service is balanced by load; else 0, which counts as 1 */
 	struct str_list names; /* names of this task alone: "web.1.<id>", container id, its own aliases */
@@ -188,21 +188,21 @@ struct dp_service {
 	char *vip;                      /* "10.0.1.2"; empty for dnsrr: names give the backends */
 	SCH_LIST(struct dp_port) ports; /* routing mesh; only on the ingress network */
 	bool direct_return;
-	uint32_t affinity_s;                /* client affinity timeout, 0 = none */
+	uint32_t affinity_s; /* client affinity timeout, 0 = none */
 	enum dp_local local;
 	struct str_list sources, addresses; /* CIDR texts: clients, and addresses they may connect to; none = all */
 	SCH_LIST(struct dp_share) split;    /* the services whose tasks serve it; none = its own alone */
 	enum dp_wake wake;
-	bool stopped;                       /* it was scaled to 0: nobody follows its tasks */
-	bool encrypted;                     /* its published ports are encrypted between nodes */
-	uint32_t measured;                  /* enum dp_measure: what the manager wants to know of its tasks */
-	uint32_t policy;                    /* enum dp_policy */
+	bool stopped;      /* it was scaled to 0: nobody follows its tasks */
+	bool encrypted;    /* its published ports are encrypted between nodes */
+	uint32_t measured; /* enum dp_measure: what the manager wants to know of its tasks */
+	uint32_t policy;   /* enum dp_policy */
 	SCH_LIST(struct dp_rule) rules;
 	SCH_LIST(struct dp_split_range) split_ranges; /* their services are in split, too */
 	struct str_list
-		near;    /* what a task should share with its caller, best first: DP_NEAR_NODE, or a node's label */
-	char *stack;     /* its tasks prefer the names of this stack; may be NULL */
-	bool stateful;   /* Its tasks are members. The tasks of all such services are each other's peers. */
+		near;  /* what a task should share with its caller, best first: DP_NEAR_NODE, or a node's label */
+	char *stack;   /* its tasks prefer the names of this stack; may be NULL */
+	bool stateful; /* Its tasks are members. The tasks of all such services are each other's peers. */
 	enum dp_direct direct;
 	SCH_LIST(struct dp_name_rule) names; /* beside the rules with "to" */
 	struct str_list inside;              /* with names: the cluster's networks and addresses, which no name opens */

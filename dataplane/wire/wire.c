@@ -101,7 +101,7 @@ static int route_subnet6(struct kern *k, const struct wire_iface *i, int ifindex
 	rc = rc ? rc : kern_route_set(k, &r);
 	r.prefix = i->prefix6;
 	for (unsigned bit = r.prefix; bit < 128; bit++)
-		r.dst.b[bit / 8] &= (uint8_t) ~(0x80 >> bit % 8);
+		r.dst.b[bit / 8] &= (uint8_t)~(0x80 >> bit % 8);
 	r.has_via = true;
 	r.via = gw.ip;
 	return rc ? rc : kern_route_set(k, &r);

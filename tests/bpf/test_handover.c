@@ -94,26 +94,11 @@ static void reopen_as_other_layout(const char *lacks)
 	assert_int_equal(access(own, F_OK), 0);
 }
 
-#define CLIENT_ACK(port)                                                                                               \
-	{                                                                                                              \
-		C(port), .proto = TCP, .tcp = ACK                                                                      \
-	}
-#define CLIENT_SYN(port)                                                                                               \
-	{                                                                                                              \
-		C(port), .proto = TCP, .tcp = SYN                                                                      \
-	}
-#define TASK_ANSWER                                                                                                    \
-	{                                                                                                              \
-		T1_TO(CLIENT, 80, 5000), .proto = TCP, .tcp = ACK                                                      \
-	}
-#define AT_TASK                                                                                                        \
-	{                                                                                                              \
-		.dmac = T1_MAC, CLIENT_TO_T1(5000, 80), .proto = TCP, .ttl = 63                                        \
-	}
-#define AT_CLIENT                                                                                                      \
-	{                                                                                                              \
-		N1_TO_CLIENT(8081, 5000), .proto = TCP, .ttl = 63                                                      \
-	}
+#define CLIENT_ACK(port) { C(port), .proto = TCP, .tcp = ACK }
+#define CLIENT_SYN(port) { C(port), .proto = TCP, .tcp = SYN }
+#define TASK_ANSWER { T1_TO(CLIENT, 80, 5000), .proto = TCP, .tcp = ACK }
+#define AT_TASK { .dmac = T1_MAC, CLIENT_TO_T1(5000, 80), .proto = TCP, .ttl = 63 }
+#define AT_CLIENT { N1_TO_CLIENT(8081, 5000), .proto = TCP, .ttl = 63 }
 
 static void everything_is_there_after(void **state)
 {

@@ -13,7 +13,7 @@
 #include "tests/support/orch_services.h"
 
 #define GB (1LL << 30)
-#define SECONDS(n) ((int64_t)(n)*NS_PER_SEC)
+#define SECONDS(n) ((int64_t)(n) * NS_PER_SEC)
 
 struct server {
 	char id[16], name[64], token[40], pool[48];

@@ -14,7 +14,7 @@
 #include "tests/support/test.h"
 
 #define TICK (10 * NS_PER_MS)
-#define TICKS(seconds) ((int64_t)((seconds)*100))
+#define TICKS(seconds) ((int64_t)((seconds) * 100))
 #define TASKS 4
 #define BACKLOG 128
 #define OPEN_MAX 4096

@@ -10,7 +10,6 @@
 #include "base/core/err.h"
 #include "base/core/schema.h"
 
-
 #define MD_LABEL_HTTP "mesh.http."               /* begins the labels of the main route */
 #define MD_LABEL_HTTP_ROUTES "mesh.http.routes." /* with a name and a dot, begins those of a further one */
 #define MD_LABEL_HTTP_HOST "mesh.http.host"
@@ -54,16 +53,16 @@ extern const struct sch_enum md_issuer_names; /* "auto", "acme", "cluster" */
 
 /* One route. */
 struct md_http {
-	struct str_list hosts;   /* each passes door_host_is_valid; none: the service has no name */
-	struct str_list paths;   /* each passes door_path_is_valid; "/" alone if it has names and no label */
-	uint32_t port;           /* of the task; 0: the one that it listens on */
+	struct str_list hosts; /* each passes door_host_is_valid; none: the service has no name */
+	struct str_list paths; /* each passes door_path_is_valid; "/" alone if it has names and no label */
+	uint32_t port;         /* of the task; 0: the one that it listens on */
 	enum door_protocol protocol;
 	enum door_proxy_protocol proxy_protocol;
 	enum door_tls tls;
 	struct str_list secrets; /* names of one or two secrets that together hold the user's chain and key as PEM */
 	enum md_issuer issuer;
-	char *name;              /* of a further route; NULL: the main one */
-	struct str_map options;  /* base/spec/routes/options.h; sorted, with the inherited ones */
+	char *name;                       /* of a further route; NULL: the main one */
+	struct str_map options;           /* base/spec/routes/options.h; sorted, with the inherited ones */
 	SCH_LIST(struct md_http) further; /* only the main route has them; their port 0 is that of the main one */
 	/* Only a variant has these, which md_http_parse never makes (control/features/door/routes/variants.h). */
 	char *base_path;      /* the path of its route that it lies under */

@@ -570,10 +570,7 @@ static int lab_demo(struct cli *c, struct mesh_err *err)
 	return mesh_fail(err, MESH_E_NOT_FOUND, "the demo is not installed (%s/../share/mesh)", self);
 }
 
-#define NAME_FLAG                                                                                                      \
-	{                                                                                                              \
-		"name", 0, F_STR, "string", "lab", "Name of the lab", "lab"                                            \
-	}
+#define NAME_FLAG { "name", 0, F_STR, "string", "lab", "Name of the lab", "lab" }
 static const struct flag up_flags[] = {
 	NAME_FLAG,
 	{ "nodes", 0, F_UINT, NULL, "3", "Number of nodes" },

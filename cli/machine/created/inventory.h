@@ -10,16 +10,11 @@
 #include "cli/machine/cluster.h"
 #include "cli/machine/created/record.h"
 
-#define DRIVER_OPT_FLAG                                                                                                \
-	{                                                                                                              \
-		"driver-opt", 0, F_LIST, "KEY=VALUE", NULL, "An option of the driver"                                  \
-	}
+#define DRIVER_OPT_FLAG { "driver-opt", 0, F_LIST, "KEY=VALUE", NULL, "An option of the driver" }
 #define INVENTORY_FLAGS                                                                                                \
 	{ "driver", 'd', F_STR, "NAME", NULL, "Also ask this driver for machines", "aws hetzner lab" },                \
 		DRIVER_OPT_FLAG,                                                                                       \
-	{                                                                                                              \
-		"tag", 0, F_STR, "TAG", NULL, "The cluster whose machines have this tag at their provider"             \
-	}
+		{ "tag", 0, F_STR, "TAG", NULL, "The cluster whose machines have this tag at their provider" }
 
 struct inventory {
 	char *tag; /* "": it is not known which cluster is meant */

@@ -115,7 +115,7 @@ struct tk_actions {
 struct tk {
 	enum tk_phase phase;
 	enum md_task_state state; /* as last reported */
-	enum md_traffic traffic; /* as last reported */
+	enum md_traffic traffic;  /* as last reported */
 	enum md_task_state desired;
 	bool drained;
 	/* parameters, set before TK_READY */

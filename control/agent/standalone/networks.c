@@ -389,7 +389,7 @@ static bool load(struct agent *a, const char *id, void *object)
 static int by_vni(const void *pa, const void *pb)
 {
 	const struct md_network *const *x = pa, *const *y = pb;
-	return (*x)->vni < (*y)->vni ? -1 : (*x)->vni > (*y)->vni;
+	return (*x)->vni<(*y)->vni ? -1 : (*x)->vni>(*y)->vni;
 }
 
 int networks_open(struct agent *a, struct mesh_err *err)

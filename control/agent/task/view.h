@@ -27,7 +27,7 @@ struct agent_container {
 	const struct md_task *task; /* borrowed */
 	const char *name;           /* "web.1.<task id>" */
 	const char *image_id;       /* "sha256:..." */
-	enum md_task_state state; /* as last reported */
+	enum md_task_state state;   /* as last reported */
 	int pid;                    /* 0 when not running */
 	int64_t created_at, started_at, finished_at;
 	int exit_code;

@@ -375,7 +375,7 @@ static void recover_one(const char *dir, const char *name)
 	if (!rc || statx(AT_FDCWD, data, AT_STATX_DONT_SYNC, STATX_TYPE | STATX_MTIME, &st) || !S_ISDIR(st.stx_mode))
 		return;
 	struct agent_volume again = { .name = (char *)(uintptr_t)name,
-		                      .driver = (char *)(uintptr_t) "local",
+		                      .driver = (char *)(uintptr_t)"local",
 		                      .created_at = st.stx_mtime.tv_sec * NS_PER_SEC };
 	rc = volume_rewrite(dir, &again, &err);
 	log_warn("the description of a volume was lost: it has its data, but no labels and options volume=%s%s%s", name,

@@ -459,9 +459,9 @@ static void on_job(struct api *a, const struct md_service *old, const struct md_
 /* reboot, reboot_done, reboot_failed: of a reboot by the leader. shutdown: the machine has begun to shut down. */
 static void on_reboot(struct api *a, const struct md_node *old, const struct md_node *n)
 {
-	static const char *const actions[MD_REBOOT_STATE_MAX] = {
-		[MD_REBOOT_REBOOTING] = "reboot", [MD_REBOOT_DONE] = "reboot_done", [MD_REBOOT_FAILED] = "reboot_failed"
-	};
+	static const char *const actions[MD_REBOOT_STATE_MAX] = { [MD_REBOOT_REBOOTING] = "reboot",
+		                                                  [MD_REBOOT_DONE] = "reboot_done",
+		                                                  [MD_REBOOT_FAILED] = "reboot_failed" };
 	CLEAN_SMAP struct str_map attrs = { 0 };
 	smap_set(&attrs, "name", md_node_name(n));
 	if (n->description.leaving && !old->description.leaving)

@@ -57,7 +57,7 @@ static char *word(const char **at, const json_t *env)
 		return NULL;
 	for (; *p && (quote || !isspace((unsigned char)*p)); p++) {
 		if (*p == '\\' && p[1])
-			buf_put_u8(&b, (uint8_t) * ++p);
+			buf_put_u8(&b, (uint8_t)*++p);
 		else if (quote ? *p == quote : *p == '"' || *p == '\'')
 			quote = quote ? 0 : *p;
 		else if (*p == '$' && quote != '\'')

@@ -27,7 +27,7 @@ static const struct host {
 	char os_name[128], os_version[32];
 	long cpus;
 	int64_t memory;
-} * host(void)
+} *host(void)
 {
 	static struct host h;
 	if (h.cpus)

@@ -37,7 +37,7 @@ static void on_event(struct feature_ctx *c, const struct store_event *ev)
 		c->due = 0;
 	if (ev->object == STORE_ADDRESS || (ev->object == STORE_TASK && egress_sends(ev->old) != egress_sends(ev->new)))
 		review_senders(c);
-	if (ev->object == STORE_SERVICE && ev->new &&store_count(c->orch->s, STORE_ADDRESS) &&
+	if (ev->object == STORE_SERVICE && ev->new && store_count(c->orch->s, STORE_ADDRESS) &&
 	    has_other_ports(ev->old, ev->new))
 		review_senders(c);
 	if (ev->object != STORE_ADDRESS)

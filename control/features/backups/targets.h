@@ -44,7 +44,7 @@ enum other_data : int { OTHER_STOPS, OTHER_IS_KEPT, OTHER_IS_REPLACED, OTHER_DAT
 /* A client sends this request, and gets it back with the choices. */
 struct targets {
 	SCH_LIST(struct target) copies;
-	bool force;              /* All data is replaced. */
+	bool force; /* All data is replaced. */
 	enum other_data other;
 	struct str_list awaited; /* The nodes with these names are neither down, nor ready with a list of volumes. */
 };

@@ -69,8 +69,8 @@ struct bench_path {
 	struct opt_u64 figures[BENCH_MEASURE_MAX]; /* in the units of bench_answer */
 	enum bench_way way;
 	enum bench_translation translation;
-	uint32_t error;                            /* the errno that has ended its measurement, or 0 */
-	char *way_text, *error_text;               /* the manager adds these */
+	uint32_t error;              /* the errno that has ended its measurement, or 0 */
+	char *way_text, *error_text; /* the manager adds these */
 };
 
 struct bench_report {

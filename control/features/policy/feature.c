@@ -177,9 +177,9 @@ static void mark(struct disp *d, const struct store_event *ev)
 static char *denying_rule(const struct store *s, const char *reason, const struct md_service *own,
                           const struct md_network *net)
 {
-	static const char *const reasons[] = {
-		[DP_DENY_FROM] = "allow_from", [DP_DENY_TO] = "allow_to", [DP_DENY_DEFAULT] = "default_deny"
-	};
+	static const char *const reasons[] = { [DP_DENY_FROM] = "allow_from",
+		                               [DP_DENY_TO] = "allow_to",
+		                               [DP_DENY_DEFAULT] = "default_deny" };
 	for (enum dp_verdict why = DP_ALLOW + 1; why < ARRAY_SIZE(reasons); why++)
 		if (streq(reasons[why], reason))
 			return policy_denying_rule(s, why, own, net);

@@ -8,9 +8,8 @@
 #define AT_ONCE 32
 #define OUTPUT_MAX (2u << 20)
 
-static const unsigned minutes[POOL_VERB_MAX] = {
-	[POOL_LIST] = 3, [POOL_CREATE] = 15, [POOL_JOIN] = 15, [POOL_REMOVE] = 15, [POOL_CLEAN] = 5, [POOL_SURVEY] = 1
-};
+static const unsigned minutes[POOL_VERB_MAX] = { [POOL_LIST] = 3,    [POOL_CREATE] = 15, [POOL_JOIN] = 15,
+	                                         [POOL_REMOVE] = 15, [POOL_CLEAN] = 5,   [POOL_SURVEY] = 1 };
 
 static struct job *start(struct runner *r, const struct pool_job *job)
 {

@@ -17,9 +17,9 @@ static const char *const service_figures[USAGE_MAX] = {
 	[USAGE_RESETS] = "Resets",
 	[USAGE_TASKS] = "Tasks",
 };
-static const char *const node_figures[USAGE_NODE_MAX] = {
-	[USAGE_CPU] = "CPU", [USAGE_MEMORY] = "Memory", [USAGE_DISK] = "Disk"
-};
+static const char *const node_figures[USAGE_NODE_MAX] = { [USAGE_CPU] = "CPU",
+	                                                  [USAGE_MEMORY] = "Memory",
+	                                                  [USAGE_DISK] = "Disk" };
 
 static const struct usage *usage_of(const struct req *r)
 {

@@ -74,7 +74,7 @@ static int load_filter(void)
 	a.prog_type = BPF_PROG_TYPE_CGROUP_DEVICE;
 	a.insns = (uintptr_t)code;
 	a.insn_cnt = (uint32_t)(at - code);
-	a.license = (uintptr_t) "GPL";
+	a.license = (uintptr_t)"GPL";
 	return sys_bpf(BPF_PROG_LOAD, &a);
 }
 

@@ -12,7 +12,7 @@ static struct blob {
 	struct blob *next;
 	int64_t size;
 	char name[];
-} * blobs_seen;
+} *blobs_seen;
 static struct {
 	FILE *to;
 	char *text;

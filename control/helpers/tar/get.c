@@ -28,7 +28,7 @@ static struct {
 		dev_t dev;
 		ino_t ino;
 		char *name;
-	} * slot;
+	} *slot;
 	size_t used;
 } links;
 

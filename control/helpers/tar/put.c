@@ -19,7 +19,7 @@ static struct {
 	struct {
 		char *path;
 		struct timespec mtime;
-	} * v;
+	} *v;
 	size_t n, cap;
 } dirs;
 

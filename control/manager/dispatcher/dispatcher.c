@@ -205,7 +205,7 @@ void disp_mark_pod(struct disp *d, const struct md_task *t)
 
 static void task_event(struct disp *d, const struct md_task *old, const struct md_task *new)
 {
-	if (new &&world_task_holds_networks(new))
+	if (new && world_task_holds_networks(new))
 		use_networks(d, new, 1);
 	if (old && world_task_holds_networks(old))
 		use_networks(d, old, -1);
@@ -216,11 +216,11 @@ static void task_event(struct disp *d, const struct md_task *old, const struct m
 		mark_task(d, new);
 	mark_mates(d, t);
 	readiness_task_changed(d, t);
-	if (new &&must_drain(new))
+	if (new && must_drain(new))
 		map_put(&d->draining, t->meta.id, d);
 	else
 		map_del(&d->draining, t->meta.id);
-	if (new &&must_be_known(new))
+	if (new && must_be_known(new))
 		map_put(&d->unknown, t->meta.id, d);
 	else
 		map_del(&d->unknown, t->meta.id);

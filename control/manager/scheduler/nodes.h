@@ -15,7 +15,7 @@ struct counts {
 	struct {
 		uint32_t key; /* key + 1; 0 = free */
 		uint32_t value;
-	} * slots;
+	} *slots;
 	uint32_t cap, used;
 };
 uint32_t counts_get(const struct counts *c, uint32_t key);
@@ -116,9 +116,9 @@ struct ask {
 	struct fit *fit;
 	int64_t cpu, memory;
 	uint64_t max_replicas;
-	bool rare;    /* needs generic resources or host ports */
-	bool lan;     /* is on a macvlan or ipvlan network */
-	bool secret;  /* is on an encrypted network */
+	bool rare;               /* needs generic resources or host ports */
+	bool lan;                /* is on a macvlan or ipvlan network */
+	bool secret;             /* is on an encrypted network */
 	enum md_disk_state disk; /* the worst that it accepts */
 	struct driver_needs drivers;
 	struct sservice *service;

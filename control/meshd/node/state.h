@@ -28,7 +28,7 @@ struct node_state {
 	char *advertise_addr, *listen_addr, *data_path_addr; /* address, address:port, address */
 	uint32_t data_path_port;
 	SCH_LIST(struct wire_manager) managers; /* from the latest welcome, and who was named since */
-	enum md_availability availability;                       /* requested at join */
+	enum md_availability availability;      /* requested at join */
 	uint64_t member;                        /* Raft id of a manager; 0 means 1, the first manager */
 	char *announced;                        /* address:port where other managers reach this one */
 	SCH_LIST(struct wire_manager) nodes;    /* some others, with their addresses (discover.h) */

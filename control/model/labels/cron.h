@@ -23,7 +23,7 @@ struct md_cron {
 	struct cron at;
 	char zone[65];
 	enum md_overlap overlap;
-	bool now;    /* also runs when it is created or its tasks change */
+	bool now; /* also runs when it is created or its tasks change */
 };
 
 int md_cron_parse(const struct str_map *labels, struct md_cron *out, struct mesh_err *err) MESH_MUST_CHECK;

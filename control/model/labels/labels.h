@@ -70,7 +70,7 @@ struct md_autoscale {
 	int64_t latency;      /* target: time to answer those requests, or else to connect, ns; 0: none */
 	int64_t up, down;     /* how long more, or fewer, tasks must have been enough before their number changes, ns */
 	int64_t idle;         /* without a connection for so long, the last task goes, ns */
-	enum md_wake wake; /* what proves that a client is there */
+	enum md_wake wake;    /* what proves that a client is there */
 	bool balanced;        /* clients find new tasks by themselves, although they keep their connections */
 };
 struct md_labels {

@@ -24,12 +24,12 @@ struct md_address {
 	bool routed;                 /* as in dp_address */
 	struct str_list constraints; /* on its nodes, like those of a service */
 	enum md_address_state state;
-	struct str_list nodes;       /* as in dp_address */
-	uint64_t turn;               /* internal; as in dp_address */
-	node_id holder;              /* the last one that has reported it; empty: none yet */
-	node_id target;              /* of a planned move that has not ended */
-	int64_t since;               /* when state or holder last changed */
-	char *reason;                /* for that change, or for the move */
+	struct str_list nodes; /* as in dp_address */
+	uint64_t turn;         /* internal; as in dp_address */
+	node_id holder;        /* the last one that has reported it; empty: none yet */
+	node_id target;        /* of a planned move that has not ended */
+	int64_t since;         /* when state or holder last changed */
+	char *reason;          /* for that change, or for the move */
 	/* internal: */
 	int64_t waits_since;        /* when the leader began to wait for a check or a move; 0: it has not */
 	struct str_list superseded; /* former holders that have not yet reported its loss */

@@ -88,7 +88,7 @@ static bool parse_prefix(const char *text, struct ip_addr *out, unsigned *bits)
 		return false;
 	*bits += ip_addr_is_v4(out) ? 96 : 0;
 	for (unsigned bit = *bits; bit < 128; bit++)
-		out->b[bit / 8] &= (uint8_t) ~(0x80 >> bit % 8);
+		out->b[bit / 8] &= (uint8_t)~(0x80 >> bit % 8);
 	return true;
 }
 

@@ -4,7 +4,7 @@
 
 #include "control/model/objects/common.h"
 
-#define MD_POOL_MAX 1000  /* machines */
+#define MD_POOL_MAX 1000 /* machines */
 #define MD_LABEL_MACHINE "mesh.machine."
 #define MD_LABEL_POOL MD_LABEL_MACHINE "pool" /* of a node */
 
@@ -60,7 +60,7 @@ struct md_pool {
 	char *tag; /* of the cluster, at the provider */
 	SCH_LIST(struct md_machine) machines;
 	struct md_node_description
-		*template;       /* what a new machine will report; NULL: the driver has not answered yet */
+		*template; /* what a new machine will report; NULL: the driver has not answered yet */
 	enum md_removal removal;
 	char *message;           /* why it has not the size that the load asks for */
 	struct str_list waiting; /* ids of the services that wait for room that its machines would give */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/objects/bans.h"
 
-
 #define T md_ban
 SCHEMA(SF(1, STR, "Address", address, SCH_ALWAYS), SF(2, TIME, "ExpiresAt", until, 0));
 #undef T

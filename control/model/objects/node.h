@@ -47,7 +47,7 @@ struct md_node_description {
 	struct md_engine engine;
 	struct md_tls_info tls;
 	char *data_plane;                         /* internal: driver in use and why, "ebpf" / "nft: <reason>" */
-	enum cause driver_cause; /* internal: why the driver is nft */
+	enum cause driver_cause;                  /* internal: why the driver is nft */
 	char *driver_failure;                     /* internal: why the ebpf driver did not start */
 	char *data_path_addr;                     /* internal: address for VXLAN packets to this node */
 	struct str_list host_addrs;               /* internal: all addresses of the host, for published ports */

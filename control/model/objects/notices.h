@@ -21,11 +21,11 @@ extern const struct sch_enum md_notice_state_names;
 struct md_notice {
 	uint64_t number; /* Only a notice of the inbox has one. */
 	enum md_notice_state state;
-	char *subject;   /* It is about this, such as "node n2". */
-	char *cause;     /* This is the word of a finding's code. */
-	char *text;      /* It may have several lines. */
-	int64_t since;   /* The trouble began at this time. */
-	int64_t at;      /* The notice was made at this time. */
+	char *subject; /* It is about this, such as "node n2". */
+	char *cause;   /* This is the word of a finding's code. */
+	char *text;    /* It may have several lines. */
+	int64_t since; /* The trouble began at this time. */
+	int64_t at;    /* The notice was made at this time. */
 };
 struct md_notice_list {
 	struct md_notice *v;

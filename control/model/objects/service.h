@@ -5,7 +5,13 @@
 #include "control/model/objects/endpoint.h"
 #include "control/model/objects/task_spec.h"
 
-enum md_failure_action : int { MD_FAILURE_UNSET, MD_FAILURE_PAUSE, MD_FAILURE_CONTINUE, MD_FAILURE_ROLLBACK, MD_FAILURE_MAX };
+enum md_failure_action : int {
+	MD_FAILURE_UNSET,
+	MD_FAILURE_PAUSE,
+	MD_FAILURE_CONTINUE,
+	MD_FAILURE_ROLLBACK,
+	MD_FAILURE_MAX
+};
 enum md_update_order : int { MD_ORDER_UNSET, MD_ORDER_STOP_FIRST, MD_ORDER_START_FIRST, MD_ORDER_MAX };
 enum md_update_state : int {
 	MD_UPDATE_NONE,

@@ -59,7 +59,7 @@ struct md_task_status {
 	char *message, *err;
 	struct md_container_status *container;
 	struct md_port_status ports;
-	enum md_traffic traffic; /* internal: reported by its node */
+	enum md_traffic traffic;          /* internal: reported by its node */
 	char *silent;                     /* internal: "1514/tcp 30000-30100/udp", published ports without a listener */
 	struct str_map anonymous;         /* internal: path in the container -> name, of its anonymous volumes */
 	struct str_list folders;          /* internal: the sources of its bind mounts that meshd has made */
@@ -67,13 +67,13 @@ struct md_task_status {
 	SCH_LIST(struct md_port) listens; /* internal: protocol and target of the ports that it listens on */
 	/* Internal, behind the front door: the TCP ports of its ingress address, like silent, or "none". NULL: not known. */
 	char *ingress_ports;
-	enum cause cause; /* internal: of err or of its wait */
+	enum cause cause;         /* internal: of err or of its wait */
 	char *subject;            /* internal: the capability, secret, config or mount that err is about */
 	struct wait_parts *parts; /* internal: read them with md_task_wait_parts */
 	struct dp_port_states
 		faults; /* internal: TCP ports that take no connections, and open ones that listens lacks */
 	struct md_readiness *readiness; /* It is NULL until a check has ended. */
-	enum md_last_check last_check; /* internal */
+	enum md_last_check last_check;  /* internal */
 };
 struct dp_lan;
 struct md_attachment { /* a task's attachment to one network, from the allocator */
@@ -109,9 +109,9 @@ struct md_task {
 	struct str_map service_labels;
 	struct md_endpoint_spec endpoint;
 	struct md_version spec_version;
-	struct str_map anonymous;       /* the anonymous volumes that it takes over from its slot: path -> name */
-	struct str_list new_folders;    /* It has left these behind in a failover, so its node may make them. */
-	struct str_list mounted_files;  /* Its service has these (service.h). */
+	struct str_map anonymous;      /* the anonymous volumes that it takes over from its slot: path -> name */
+	struct str_list new_folders;   /* It has left these behind in a failover, so its node may make them. */
+	struct str_list mounted_files; /* Its service has these (service.h). */
 	enum md_replacement replacement;
 	bool old_moving;                /* Only control/migrate reads this. */
 	struct md_stop_wait *stop_wait; /* It is NULL unless a stop waits, and for that of an update. */

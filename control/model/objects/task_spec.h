@@ -4,7 +4,13 @@
 
 #include "control/model/objects/container_spec.h"
 
-enum md_restart_condition : int { MD_RESTART_UNSET, MD_RESTART_NONE, MD_RESTART_ON_FAILURE, MD_RESTART_ANY, MD_RESTART_MAX };
+enum md_restart_condition : int {
+	MD_RESTART_UNSET,
+	MD_RESTART_NONE,
+	MD_RESTART_ON_FAILURE,
+	MD_RESTART_ANY,
+	MD_RESTART_MAX
+};
 
 struct md_limit {
 	int64_t nano_cpus, memory_bytes, pids;
@@ -66,7 +72,7 @@ struct md_attachment_spec {
 	bool no_network;  /* internal: it has loopback only */
 	char *previous;   /* internal: the task of the same container's last run, whose files it takes over */
 	/* internal: */
-	bool local;         /* its node manages it; false in what earlier releases left to the managers */
+	bool local; /* its node manages it; false in what earlier releases left to the managers */
 	enum md_again again;
 	uint32_t again_max; /* MD_AGAIN_ON_FAILURE: restarts in a row, 0 = any number */
 	struct md_privilege_spec *privileges;

@@ -18,7 +18,7 @@ extern const struct sch_enum md_cert_source_names;
 
 /* What is known about the certificate of one name. The secret's data is empty if none could be made. */
 struct md_certificate {
-	char *host; /* "shop.example.com", "*.example.com" */
+	char *host;                 /* "shop.example.com", "*.example.com" */
 	enum md_cert_source source; /* of the secret's data */
 	enum md_cert_source wanted; /* while it differs, the data stands in */
 	char *origin; /* the id of the authority's secret, the URL of the ACME directory, or the ids of the user's secrets */
@@ -27,7 +27,7 @@ struct md_certificate {
 	uint32_t attempts;     /* orders that have begun since the last success */
 	int64_t retry_at;      /* no order begins before */
 	char *error;           /* why the last attempt failed */
-	enum cause cause; /* of error */
+	enum cause cause;      /* of error */
 	bool ordering;         /* an order has begun, and its result is not stored yet */
 	bool unused;           /* no route has the name, and no node gets the certificate */
 	struct str_list names; /* all DNS names of a user's certificate */

@@ -53,21 +53,21 @@ struct door_check {
 
 /* A service with names. Each host with each path leads to it. An exact host goes before a wildcard, then the longest path. */
 struct door_route {
-	service_id service;           /* the key */
-	char *name;                   /* of the service */
-	struct str_list hosts, paths; /* as in struct md_http; at least one of each */
-	enum door_protocol protocol; /* for all targets */
-	enum door_tls tls; /* routes of one host agree on whether it is passed through */
-	SCH_LIST(struct door_target) targets;  /* the service alone, or those of its split; one at least has a weight */
-	SCH_LIST(struct door_rule) rules;      /* the first one that matches decides */
-	uint32_t affinity_s;                   /* how long a client's address keeps its task; 0: not at all */
-	struct str_list sources;               /* addresses or ranges of the clients that may use it; none: all */
-	struct str_list addresses;             /* addresses or ranges of the node on which it answers; none: all */
-	bool encrypted;                        /* packets to its tasks must be encrypted between nodes */
-	enum dp_local local; /* may requests go to tasks on other nodes? */
+	service_id service;                   /* the key */
+	char *name;                           /* of the service */
+	struct str_list hosts, paths;         /* as in struct md_http; at least one of each */
+	enum door_protocol protocol;          /* for all targets */
+	enum door_tls tls;                    /* routes of one host agree on whether it is passed through */
+	SCH_LIST(struct door_target) targets; /* the service alone, or those of its split; one at least has a weight */
+	SCH_LIST(struct door_rule) rules;     /* the first one that matches decides */
+	uint32_t affinity_s;                  /* how long a client's address keeps its task; 0: not at all */
+	struct str_list sources;              /* addresses or ranges of the clients that may use it; none: all */
+	struct str_list addresses;            /* addresses or ranges of the node on which it answers; none: all */
+	bool encrypted;                       /* packets to its tasks must be encrypted between nodes */
+	enum dp_local local;                  /* may requests go to tasks on other nodes? */
 	enum door_proxy_protocol proxy_protocol; /* for all targets */
-	bool by_load;                          /* a request goes to the task that has the fewest */
-	SCH_LIST(struct door_earlier) earlier; /* of its own service */
+	bool by_load;                            /* a request goes to the task that has the fewest */
+	SCH_LIST(struct door_earlier) earlier;   /* of its own service */
 	SCH_LIST(struct door_check) checks;
 
 	/*

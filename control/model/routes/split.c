@@ -46,7 +46,7 @@ static bool take_range(struct md_split_rule *r, const char *text)
 		return false;
 	bool v4 = ip_addr_is_v4(&ip);
 	for (unsigned bit = prefix + (v4 ? 96 : 0); bit < 128; bit++)
-		ip.b[bit / 8] &= (uint8_t) ~(0x80u >> bit % 8);
+		ip.b[bit / 8] &= (uint8_t)~(0x80u >> bit % 8);
 	r->value = xasprintf("%s/%u", ip_addr_format(&ip, addr), prefix);
 	return true;
 }

@@ -92,8 +92,8 @@ static unsigned follow_endpoint(struct door_state *s, const struct dp_endpoint *
 		return 0;
 	struct dp_endpoint *new = del ? NULL : sch_dup(&dp_endpoint_schema, e);
 	struct dp_endpoint *old = del ? map_del(&s->endpoints, e->task.s) : map_put(&s->endpoints, e->task.s, new);
-	bool own = (old && is_own_proxy(old, self)) || (new &&is_own_proxy(new, self));
-	if (old && !(new &&ID_EQ(old->service, new->service)))
+	bool own = (old && is_own_proxy(old, self)) || (new && is_own_proxy(new, self));
+	if (old && !(new && ID_EQ(old->service, new->service)))
 		unindex_endpoint(s, old);
 	if (new)
 		index_endpoint(s, new);

@@ -74,7 +74,6 @@ struct md_release_plan {
 };
 extern const struct schema md_dependency_schema, md_release_schema, md_release_plan_schema;
 
-
 /* Such releases do not push others out of the history. */
 static inline bool md_release_is_minor(const struct md_release *r)
 {

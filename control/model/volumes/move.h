@@ -9,7 +9,6 @@
 #include "base/core/map.h"
 #include "control/model/objects/volume_stamp.h"
 
-
 enum md_move_state : int {
 	MD_MOVE_COPYING,   /* passes run while the tasks do */
 	MD_MOVE_PAUSED,    /* the tasks were stopped in vain too often; a user has to resume it */
@@ -26,7 +25,7 @@ struct md_move {
 	struct md_meta meta;
 	struct str_list volumes; /* all that its tasks and their pods need on one node */
 	node_id from, to;
-	bool drain;                                   /* the leader began it because from is drained */
+	bool drain; /* the leader began it because from is drained */
 	enum md_move_state state;
 	int64_t since;                                /* when the state or the pass began */
 	uint32_t pass;                                /* only grows; 0: none was ordered yet */

@@ -19,7 +19,7 @@ struct md_restored {
 	char *name;
 	char *path;                 /* Only a folder has one. */
 	char *from, *from_hostname; /* It was saved from this node. */
-	char *backup;          /* Its files are those of this backup, which may be an earlier one than the restore's. */
+	char *backup; /* Its files are those of this backup, which may be an earlier one than the restore's. */
 	enum md_arrival arrival;
 	char *node, *hostname; /* It goes to this node, if one was found. */
 	char *why;             /* This says why it waits, or was kept. */

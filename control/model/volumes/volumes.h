@@ -55,7 +55,7 @@ struct md_volume_copy {
 	/* Of a standby that is being refreshed: */
 	char *group; /* those with the same group are taken at one moment */
 	int64_t refresh_ns;
-	char *error;       /* of the last pass */
+	char *error; /* of the last pass */
 	enum md_takeover takeover;
 	char *no_failover; /* of a copy in use that is lost: why its standby does not take over by itself */
 	/* What its node has reported. Size, time and containers are stored only now and then (features/volumes/copies/reports.h). */

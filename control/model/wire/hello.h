@@ -9,6 +9,6 @@ struct wire_hello {
 	struct md_node_description description;
 	char *meshd_version;
 	enum md_availability availability; /* requested at join; ignored later */
-	bool echo;        /* always true; a leader of 0.5.0 answers heartbeats only then */
-	bool clone;       /* this daemon was refused as a clone */
+	bool echo;                         /* always true; a leader of 0.5.0 answers heartbeats only then */
+	bool clone;                        /* this daemon was refused as a clone */
 };

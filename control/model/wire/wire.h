@@ -53,10 +53,10 @@ struct wire_welcome {
 	int64_t heartbeat_ns; /* send a heartbeat this often */
 	uint32_t data_path_port;
 	SCH_LIST(struct wire_manager) managers;
-	node_id leader;     /* with WIRE_ELSEWHERE; empty: unknown */
+	node_id leader;      /* with WIRE_ELSEWHERE; empty: unknown */
 	enum wire_role role; /* that this node should have */
-	uint64_t member;    /* Raft id, for a manager */
-	struct bytes roots; /* root certificates to trust, DER; the first one issues certificates */
+	uint64_t member;     /* Raft id, for a manager */
+	struct bytes roots;  /* root certificates to trust, DER; the first one issues certificates */
 	/* These are always true. A node of 0.5.0 sends WIRE_FIND, WIRE_LOAD and WIRE_VOLUMES only if they are. */
 	bool finds, loads, volumes, confirms;
 	int64_t cert_life_ns; /* of new certificates; 0: not said */

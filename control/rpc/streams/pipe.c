@@ -33,7 +33,7 @@ struct api_pipe *pipe_open(struct mux *t, const char *node, const struct api_pip
 {
 	static const struct rpc_call_ops stream_ops = { on_data, on_room, on_end,
 		                                        .lost = "the connection to the container's node was lost" };
-	struct wire_call call = { .what = (char *)(uintptr_t) "api" };
+	struct wire_call call = { .what = (char *)(uintptr_t)"api" };
 	CLEAN_FREE struct api_pipe *p = XNEW(struct api_pipe);
 	*p = (struct api_pipe){ mux_open(t, node, &call, RPC_NO_DEADLINE, &stream_ops, p), ops, arg };
 	return p->stream ? TAKE(p) : NULL;

@@ -19,10 +19,10 @@ struct heartbeat_entry {
 	uint32_t term;    /* in which the node last held it; 0: never since its machine started */
 	uint32_t node;    /* of a holder: the node that shall take it; of others: the holder that they see; 0: none */
 	bool holds;
-	bool witnessed;     /* another node has agreed that this one holds it */
-	bool leased;        /* its kernel drops the address when the daemon does not renew it */
-	bool willing;       /* it would take the address */
-	bool hears;         /* neighbours on the link answer it */
+	bool witnessed; /* another node has agreed that this one holds it */
+	bool leased;    /* its kernel drops the address when the daemon does not renew it */
+	bool willing;   /* it would take the address */
+	bool hears;     /* neighbours on the link answer it */
 	enum dp_fault fault;
 	struct ip_addr via; /* its own address on the link, while it may have connections; else none */
 };

@@ -249,7 +249,7 @@ static uint16_t checksum_of(const struct syn *s)
 	uint32_t sum = IPPROTO_TCP + sizeof(s->tcp);
 	for (size_t i = offsetof(struct iphdr, saddr); i < sizeof(*s); i += 2)
 		sum += (uint32_t)p[i] << 8 | p[i + 1];
-	return htons((uint16_t) ~(sum % 0xffff));
+	return htons((uint16_t)~(sum % 0xffff));
 }
 
 /*

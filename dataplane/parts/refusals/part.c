@@ -34,9 +34,9 @@ struct refusals_part {
 
 /* ---- counting ---- */
 
-static const enum abi_drop drop_of_verdict[] = {
-	[DP_DENY_FROM] = DROP_ALLOW_FROM, [DP_DENY_TO] = DROP_ALLOW_TO, [DP_DENY_DEFAULT] = DROP_DEFAULT_DENY
-};
+static const enum abi_drop drop_of_verdict[] = { [DP_DENY_FROM] = DROP_ALLOW_FROM,
+	                                         [DP_DENY_TO] = DROP_ALLOW_TO,
+	                                         [DP_DENY_DEFAULT] = DROP_DEFAULT_DENY };
 
 struct taking {
 	struct refusals_part *self;

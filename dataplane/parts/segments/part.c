@@ -244,8 +244,8 @@ static int apply_gateways(struct segments_part *self, struct mesh_err *err)
 static void on_apply(void *arg, struct pass *pass)
 {
 	struct segments_part *self = arg;
-	int (*const steps[])(struct segments_part * self, struct mesh_err * err) = { apply_gateways, apply_senders,
-		                                                                     apply_segments };
+	int (*const steps[])(struct segments_part *self, struct mesh_err *err) = { apply_gateways, apply_senders,
+		                                                                   apply_segments };
 
 	/* After a restart, all stays as it is for the tasks that are not attached again yet. */
 	for (size_t i = 0; self->node->attach_done && i < ARRAY_SIZE(steps); i++) {

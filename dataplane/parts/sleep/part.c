@@ -30,9 +30,9 @@ struct sleep_part {
 
 static void on_loss(void *arg, enum hold_loss loss, enum hold_from from, const struct hold_head *p)
 {
-	static const enum abi_drop reasons[] = {
-		[HOLD_LATE] = DROP_WAKE_LATE, [HOLD_FULL] = DROP_WAKE_FULL, [HOLD_UNREADY] = DROP_NO_BACKEND
-	};
+	static const enum abi_drop reasons[] = { [HOLD_LATE] = DROP_WAKE_LATE,
+		                                 [HOLD_FULL] = DROP_WAKE_FULL,
+		                                 [HOLD_UNREADY] = DROP_NO_BACKEND };
 	static const char *const hooks[] = { [HOLD_OUTSIDE] = "uplink", [HOLD_HOST] = "host", [HOLD_TASK] = "task" };
 	struct sleep_part *self = arg;
 	struct dp_packet s = { .hook = hooks[from],

@@ -206,5 +206,5 @@ static uint16_t internet_sum(const void *p, size_t n)
 	for (size_t i = 0; i < n / 2; i++)
 		s += w[i];
 	s = (s & 0xffff) + (s >> 16);
-	return (uint16_t) ~((s & 0xffff) + (s >> 16));
+	return (uint16_t)~((s & 0xffff) + (s >> 16));
 }

@@ -5,9 +5,7 @@
 #include "tests/bpf/programs/traffic.h"
 
 #define FOR_DAEMON(name, program, device, ...)                                                                         \
-	{                                                                                                              \
-		name, PROG_##program, device, { __VA_ARGS__ }, TC_ACT_REDIRECT, EVENT(HELD)                            \
-	}
+	{ name, PROG_##program, device, { __VA_ARGS__ }, TC_ACT_REDIRECT, EVENT(HELD) }
 #define BY_TASK .smac = O1_MAC, .dmac = HOST_MAC, .src = "10.0.1.11", .sport = 5000
 
 static void asleep(void **state)

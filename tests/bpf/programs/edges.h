@@ -397,9 +397,7 @@ static void datagrams_go_to_the_address_that_answered(void **state)
 #define CLIENT_SENDS(name, to, mac)                                                                                    \
 	{                                                                                                              \
 		name, PROG_UPLINK, UP0, { C(8081), .proto = UDP }, TC_ACT_REDIRECT,                                    \
-			.out = {.dmac = mac,                                                                           \
-			        ABOUT(CLIENT, 5000, to, 80, UDP),                                                      \
-			        .ttl = 63 }                                                                            \
+			.out = { .dmac = mac, ABOUT(CLIENT, 5000, to, 80, UDP), .ttl = 63 }                            \
 	}
 	static const struct row begin[] = {
 		CLIENT_SENDS("the first datagram", "10.0.0.11", T1_MAC),

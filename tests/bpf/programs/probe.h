@@ -63,14 +63,8 @@ static void run_probe(const struct probe_case *c)
 
 static void probes(void **state)
 {
-#define QUESTION                                                                                                       \
-	{                                                                                                              \
-		.magic = ABI_PROBE_MAGIC, .size = PROBE_SIZE, .token = 0x1122334455667788                              \
-	}
-#define REPLY                                                                                                          \
-	{                                                                                                              \
-		.magic = ABI_PROBE_MAGIC, .size = PROBE_SIZE, .token = 7, .answer = 1                                  \
-	}
+#define QUESTION { .magic = ABI_PROBE_MAGIC, .size = PROBE_SIZE, .token = 0x1122334455667788 }
+#define REPLY { .magic = ABI_PROBE_MAGIC, .size = PROBE_SIZE, .token = 7, .answer = 1 }
 	static const struct probe_case cases[] = {
 		{ "a question is answered", QUESTION, N2, PROBE_SIZE, true, 0, 1 },
 		{ "also the shortest", QUESTION, N2, PROBE_MIN, true, 0, 1 },

@@ -11,7 +11,7 @@
 #define TO_HOST_MODE(to, sp) .src = CLIENT, .dst = to, .sport = sp, .dport = 9090, .proto = TCP
 #define TUNNELLED(from_mac, to_mac, ...)                                                                               \
 	PROG_VXLAN, VX, { .smac = from_mac, .dmac = to_mac, __VA_ARGS__ }, TC_ACT_REDIRECT, .vni = INGRESS_VNI,        \
-											    .from = N2
+		.from = N2
 
 /* T1 serves and T3 drains on this node, and T2 is on the next of three nodes. The tables have only T1. */
 static void a_moved_connection_is_searched_for(void **state)

@@ -141,10 +141,7 @@ static void drain(void **state)
 
 static void flow_count_follows_tcp(void **state)
 {
-#define STEP(n_, p_, d_, flags, ...)                                                                                   \
-	{                                                                                                              \
-		n_, p_, d_, { __VA_ARGS__, .proto = TCP, .tcp = flags }, TC_ACT_REDIRECT                               \
-	}
+#define STEP(n_, p_, d_, flags, ...) { n_, p_, d_, { __VA_ARGS__, .proto = TCP, .tcp = flags }, TC_ACT_REDIRECT }
 #define FROM_CLIENT CLIENT_TO_N1(7100, 8081)
 #define FROM_TASK T1_TO(CLIENT, 80, 7100)
 	static const struct {
@@ -186,10 +183,7 @@ static void flow_count_follows_tcp(void **state)
  */
 static void refusals(void **state)
 {
-#define REFUSES(n_, ...)                                                                                               \
-	{                                                                                                              \
-		n_, PROG_TASK, H1, { FROM_TASK, .proto = TCP, .tcp = RST | ACK, .ack = 1000 }, __VA_ARGS__             \
-	}
+#define REFUSES(n_, ...) { n_, PROG_TASK, H1, { FROM_TASK, .proto = TCP, .tcp = RST | ACK, .ack = 1000 }, __VA_ARGS__ }
 #define TOLD(ack_) TC_ACT_REDIRECT, .out = { N1_TO_CLIENT(8081, 7100), .proto = TCP, .ttl = 63, .ack = ack_ }
 	static const struct row never[] = {
 		STEP("SYN", PROG_UPLINK, UP0, SYN, FROM_CLIENT),

@@ -8,10 +8,14 @@
 #include "tests/bpf/programs/outer.h"
 
 #define ANSWER(proto_)                                                                                                 \
-	{                                                                                                              \
-		.smac = T2_MAC, .dmac = REPLY_MAC, .src = N1, .dst = CLIENT, .sport = 8082, .dport = 5000,             \
-		.proto = proto_, .tcp = ACK                                                                            \
-	}
+	{ .smac = T2_MAC,                                                                                              \
+	  .dmac = REPLY_MAC,                                                                                           \
+	  .src = N1,                                                                                                   \
+	  .dst = CLIENT,                                                                                               \
+	  .sport = 8082,                                                                                               \
+	  .dport = 5000,                                                                                               \
+	  .proto = proto_,                                                                                             \
+	  .tcp = ACK }
 
 enum xdp_spoil { AS_IT_IS, UNFINISHED, NOT_FOR_US, TAGGED };
 struct xdp_case {

@@ -13,10 +13,7 @@ static const struct {
 	const char *name, *text;
 	size_t len;
 } forms[] = {
-#define FORM(name, text)                                                                                               \
-	{                                                                                                              \
-		name, text, sizeof(text) - 1                                                                           \
-	}
+#define FORM(name, text) { name, text, sizeof(text) - 1 }
 	FORM("plain", "A=\xc3\xa9\nB=2\n"),
 	FORM("mark", "\xef\xbb\xbf"
 	             "A=\xc3\xa9\nB=2\n"),

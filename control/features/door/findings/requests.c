@@ -294,8 +294,8 @@ static void advise_on_error(struct inquiry *q, struct finding *f, const struct s
 		finding_mend(f,
 		             "the program closes the connection, or its answer is not valid HTTP: its log may say why");
 	else
-		finding_mend(f, "the port gives no valid HTTP answer. If it speaks TLS, set the label " MD_LABEL_HTTP
-		                        DOOR_BACKEND_TLS "; if gRPC, " MD_LABEL_HTTP
+		finding_mend(f, "the port gives no valid HTTP answer. If it speaks TLS, set the "
+		                "label " MD_LABEL_HTTP DOOR_BACKEND_TLS "; if gRPC, " MD_LABEL_HTTP
 		                "protocol=h2c; if it is the wrong one, " MD_LABEL_HTTP "port");
 }
 

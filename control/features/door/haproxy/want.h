@@ -46,9 +46,9 @@ struct door_server {
 	uint32_t id; /* The id is the same on every node, so that all hash a client to one task. Checks have 0. */
 	bool h2;     /* The server gets HTTP/2 in any backend of HTTP. */
 	enum door_proxy_protocol proxy_protocol;
-	const char *tls;    /* The words for TLS are borrowed from door_want.tls_words, or are NULL. */
-	uint32_t withheld;  /* This percentage of the server's share is withheld, for its errors or its slowness. */
-	bool first;         /* The server gets every first attempt. The others are paused, and get only retries. */
+	const char *tls;   /* The words for TLS are borrowed from door_want.tls_words, or are NULL. */
+	uint32_t withheld; /* This percentage of the server's share is withheld, for its errors or its slowness. */
+	bool first;        /* The server gets every first attempt. The others are paused, and get only retries. */
 };
 
 /*

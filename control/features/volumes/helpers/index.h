@@ -47,7 +47,7 @@ struct index_table {
 	struct index_slot {
 		struct index_key key;
 		const void *value;
-	} * slots;
+	} *slots;
 	size_t n, cap;
 };
 const void *index_get(const struct index_table *t, struct index_key key);

@@ -125,8 +125,8 @@ struct takeover {
 	node_id node;
 	uint64_t generation;
 	enum md_takeover state; /* This is the furthest of any of the copies. */
-	bool used;   /* One of them has the generation on disk, so a task may have run. */
-	bool unused; /* All have the generation below on disk, so no task has run. */
+	bool used;              /* One of them has the generation on disk, so a task may have run. */
+	bool unused;            /* All have the generation below on disk, so no task has run. */
 };
 
 static void takeover_init(struct takeover *t, const struct store_tx *tx, const struct md_volume_copy *heir)

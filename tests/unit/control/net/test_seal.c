@@ -75,7 +75,7 @@ static void test_unlock_key(void **state)
 	struct mesh_err err = { 0 };
 	struct seal_key *k = NULL, *back = NULL;
 	struct bytes first = { 0 }, second = { 0 }, was = { 0 };
-	const struct bytes kept = { (uint8_t *)(uintptr_t) "a certificate's key", 19 };
+	const struct bytes kept = { (uint8_t *)(uintptr_t)"a certificate's key", 19 };
 	struct seal_nonce nonce;
 	uint8_t box[SEAL_BYTES + 1], p;
 	struct buf b = { 0 };

@@ -253,10 +253,7 @@ static void test_extension_headers(void **state)
 	assert_false(hold_parse(p, sizeof(p), &out));
 }
 
-#define OVER(six, test)                                                                                                \
-	{                                                                                                              \
-#test six, test, setup, teardown, six[0] ? (void *)six : NULL                                          \
-	}
+#define OVER(six, test) { #test six, test, setup, teardown, six[0] ? (void *)six : NULL }
 #define BOTH(test) OVER("", test), OVER(" by IPv6", test)
 
 int main(void)

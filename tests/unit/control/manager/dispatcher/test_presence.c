@@ -175,7 +175,7 @@ static const struct md_node_status *status(const struct cluster *c, int k)
 #define assert_replaced_after(c, service, ns)                                                                          \
 	do {                                                                                                           \
 		size_t before_ = tasks(c, service);                                                                    \
-		run(c, (ns)-SEC);                                                                                      \
+		run(c, (ns) - SEC);                                                                                    \
 		assert_int_equal(tasks(c, service), before_);                                                          \
 		run(c, 2 * SEC);                                                                                       \
 		assert_true(tasks(c, service) > before_);                                                              \

@@ -315,9 +315,9 @@ static void on_event(void *arg, const struct store_event *ev)
 	const struct md_meta *m = ev->new ? ev->new : ev->old;
 	size_t at = strlen(seen->log);
 	snprintf(seen->log + at, sizeof(seen->log) - at, "%c%s:%s:%llu>%llu ", "CUD"[ev->kind],
-	         store_kind_name(ev->object), m -> id,
-	         ev -> old ? (unsigned long long)((const struct md_meta *)ev->old) -> rev : 0,
-	         ev -> new ? (unsigned long long)((const struct md_meta *)ev->new)->rev : 0);
+	         store_kind_name(ev->object), m->id,
+	         ev->old ? (unsigned long long)((const struct md_meta *)ev->old)->rev : 0,
+	         ev->new ? (unsigned long long)((const struct md_meta *)ev->new)->rev : 0);
 	if (seen->drop)
 		store_unwatch(seen->s, on_event, TAKE(seen->drop));
 }

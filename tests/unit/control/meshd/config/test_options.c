@@ -24,8 +24,8 @@ static void forget(void)
 /* Parses with the given configuration file, and one more option if name is not NULL. */
 static int parse(const char *config, const char *name, const char *value)
 {
-	char *argv[] = { (char *)(uintptr_t) "meshd", (char *)(uintptr_t) "--config", path,
-		         (char *)(uintptr_t)name,     (char *)(uintptr_t)value,       NULL };
+	char *argv[] = { (char *)(uintptr_t)"meshd", (char *)(uintptr_t)"--config", path,
+		         (char *)(uintptr_t)name,    (char *)(uintptr_t)value,      NULL };
 	forget();
 	assert_int_equal(fs_write(path, config, strlen(config), 0600, FS_CACHED, &err), 0);
 	return options_parse(&o, name ? 5 : 3, argv, &err);
@@ -105,7 +105,7 @@ static void quotes_and_comments_are_no_part_of_a_value(void **state)
 static void utf16_is_read_and_nul_refused(void **state)
 {
 	static const char wide[] = "\xff\xfen\0a\0m\0e\0=\0\xe4\0\r\0\n", cut[] = "xdp = on\n\0\0\0";
-	char *argv[] = { (char *)(uintptr_t) "meshd", (char *)(uintptr_t) "--config", path, NULL };
+	char *argv[] = { (char *)(uintptr_t)"meshd", (char *)(uintptr_t)"--config", path, NULL };
 	(void)state;
 	forget();
 	assert_int_equal(fs_write(path, wide, sizeof(wide), 0600, FS_CACHED, &err), 0);
@@ -217,7 +217,7 @@ static void a_node_keeps_the_state_that_it_ran_with(void **state)
 
 static void a_named_file_must_be_there(void **state)
 {
-	char *argv[] = { (char *)(uintptr_t) "meshd", (char *)(uintptr_t) "--config=/nonexistent/x", NULL };
+	char *argv[] = { (char *)(uintptr_t)"meshd", (char *)(uintptr_t)"--config=/nonexistent/x", NULL };
 	(void)state;
 	forget();
 	assert_int_equal(options_parse(&o, 2, argv, &err), -ENOENT);

@@ -129,7 +129,7 @@ static void nodes_and_users_are_not_mixed_up(void **state)
 static void what_is_refused(void **state)
 {
 	char long_name[70];
-	struct bytes junk = { (uint8_t *)(uintptr_t) "junk", 4 }, cert = { 0 }, none = { 0 };
+	struct bytes junk = { (uint8_t *)(uintptr_t)"junk", 4 }, cert = { 0 }, none = { 0 };
 	int64_t until;
 	memset(long_name, 'a', sizeof(long_name));
 	long_name[65] = 0;
