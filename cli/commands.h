@@ -19,5 +19,5 @@ extern const struct command cmd_labels;                            /* a topic of
 extern const struct command cmd_container_prune, cmd_system_prune; /* of cmd_container and cmd_system */
 
 /* Writes meshctl.1 and a page for each group of commands to dir. */
-int man_pages(const struct command *root, const char *dir, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int man_pages(const struct command *root, const char *dir, struct mesh_err *err);
 int complete_words(struct cli *c, int argc, char **argv);

@@ -120,7 +120,7 @@ void dp_host_free(struct dp_host *h);
  * The host's links and routes as they are now, without a data plane; ports stay empty. Any thread. name: as in
  * dp_config.
  */
-int dp_host_read(const char *name, struct dp_host **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int dp_host_read(const char *name, struct dp_host **out, struct mesh_err *err);
 
 #define DP_ANSWERING_MAX 4
 /*
@@ -141,7 +141,7 @@ struct dp_accepted {
 	uint16_t answering[DP_ANSWERING_MAX]; /* ports at which one of them has ever got data; 0 ends the list */
 	bool given_up; /* all clients have closed theirs, some before the program had accepted them */
 };
-int dp_accepted(pid_t pid, struct dp_accepted *out) MESH_MUST_CHECK;
+[[nodiscard]] int dp_accepted(pid_t pid, struct dp_accepted *out);
 
 /*
  * Appends the connections of the programs in the network namespace of pid: open ones, and those that the kernel still
@@ -153,7 +153,7 @@ struct dp_call {
 	uint16_t port; /* of the called end */
 };
 struct dp_calls VEC(struct dp_call);
-int dp_calls(pid_t pid, struct dp_calls *out) MESH_MUST_CHECK;
+[[nodiscard]] int dp_calls(pid_t pid, struct dp_calls *out);
 
 /*
  * Appends the sockets on which the programs in the network namespace of pid listen, without the resolver's.
@@ -166,23 +166,23 @@ struct dp_listen_socket {
 	bool v6only;
 };
 struct dp_listen_sockets VEC(struct dp_listen_socket);
-int dp_listening(pid_t pid, struct dp_listen_sockets *out) MESH_MUST_CHECK;
+[[nodiscard]] int dp_listening(pid_t pid, struct dp_listen_sockets *out);
 
 /*
  * Aborts the TCP connections that banned clients have with programs of this machine on these ports. bans: id -> struct
  * dp_bans. MESH_E_UNSUPPORTED on a kernel that cannot. Any thread; blocks like dp_accepted.
  */
-int dp_close_banned(const struct map *bans, const uint16_t *ports, size_t n_ports) MESH_MUST_CHECK;
+[[nodiscard]] int dp_close_banned(const struct map *bans, const uint16_t *ports, size_t n_ports);
 
 /* A non-blocking socket in the network namespace of pid, 0 for the calling thread's; or -errno. Any thread. */
-int dp_socket(pid_t pid, int family, int type) MESH_MUST_CHECK;
+[[nodiscard]] int dp_socket(pid_t pid, int family, int type);
 /* The same, connecting to an address. protocol: IPPROTO_TCP or IPPROTO_UDP. */
-int dp_connect(pid_t pid, int protocol, const struct ip_addr *ip, uint16_t port) MESH_MUST_CHECK;
+[[nodiscard]] int dp_connect(pid_t pid, int protocol, const struct ip_addr *ip, uint16_t port);
 /*
  * The same, connecting to the program that listens there on port, at whichever address. -ECONNREFUSED: none does, and
  * others has the sockets of that protocol.
  */
-int dp_dial(pid_t pid, int protocol, uint16_t port, struct dp_listen_sockets *others) MESH_MUST_CHECK;
+[[nodiscard]] int dp_dial(pid_t pid, int protocol, uint16_t port, struct dp_listen_sockets *others);
 
 /* Derives the secret of two nodes from one's private key and the other's public one; empty if it cannot. Any thread. */
 typedef void (*dp_pair_secret_fn)(const struct bytes *key, const struct bytes *other_public, struct bytes *out);
@@ -213,12 +213,12 @@ struct dp_config {
  * Starts the thread, which probes the kernel, mounts what is needed, adopts what an earlier run left, and reports
  * DP_OPENED.
  */
-int dp_open(const struct dp_config *c, struct dp **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int dp_open(const struct dp_config *c, struct dp **out, struct mesh_err *err);
 /*
  * Waits until d is open; else says why it cannot be: -EPERM without CAP_NET_ADMIN/CAP_BPF, MESH_E_UNSUPPORTED names the
  * kernel feature that is missing.
  */
-int dp_opened(struct dp *d, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int dp_opened(struct dp *d, struct mesh_err *err);
 /* Stops the thread; leaves the kernel as it is. */
 void dp_close(struct dp *d);
 /* Stops the thread and removes every trace from the kernel: leaving the swarm. */
@@ -357,7 +357,7 @@ struct dp_secret {
 	bool agreed;         /* within the last three minutes, after which a session ends */
 };
 struct dp_secrets VEC(struct dp_secret);
-int dp_secrets_read(const char *name, bool call, struct dp_secrets *out) MESH_MUST_CHECK;
+[[nodiscard]] int dp_secrets_read(const char *name, bool call, struct dp_secrets *out);
 
 /* The link by which this machine reaches an address, and the work that its card takes over. */
 struct dp_card {
@@ -369,12 +369,12 @@ struct dp_card {
 	bool ignores_udp_ports; /* it is known to choose the queue of a datagram without them */
 };
 /* Any thread; blocks for some calls of the kernel. */
-int dp_card_to(const struct ip_addr *to, struct dp_card *out) MESH_MUST_CHECK;
+[[nodiscard]] int dp_card_to(const struct ip_addr *to, struct dp_card *out);
 /* As in dp_config. */
 const char *dp_cgroup(const struct dp *d);
 
 /* A prober for the caller's thread, of an open data plane. */
-int dp_prober_open(const struct dp *d, struct prober **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int dp_prober_open(const struct dp *d, struct prober **out, struct mesh_err *err);
 /* What another process needs for such a prober: "SOURCE SELF PORT DEVICE". */
 #define DP_TUNNEL_TEXT_MAX 160
 void dp_tunnel_format(const struct dp *d, char out[DP_TUNNEL_TEXT_MAX]);

@@ -14,7 +14,6 @@
 
 #include "base/core/cause.h"
 
-#define MESH_MUST_CHECK __attribute__((warn_unused_result))
 #define MESH_PRINTF(f, a) __attribute__((format(printf, f, a)))
 
 /*    name                 value  http exit text */

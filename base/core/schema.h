@@ -221,7 +221,7 @@ const char *sch_newer(const struct schema *s, const void *obj, unsigned level);
 
 void sch_encode(const struct schema *s, const void *obj, struct buf *out);
 /* obj must be zeroed. Clear it also after an error. */
-int sch_decode(const struct schema *s, void *obj, const void *p, size_t n) MESH_MUST_CHECK;
+[[nodiscard]] int sch_decode(const struct schema *s, void *obj, const void *p, size_t n);
 
 /* Appends a zeroed element to a SCH_LIST and returns it. size: that of an element. */
 void *sch_list_add(void *list, size_t size);

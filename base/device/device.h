@@ -19,7 +19,7 @@ struct device {
 	char *container, *access; /* of a file: its path in the container, and letters of "rwm" */
 };
 /* Call device_fini also after an error. */
-int device_parse(const char *text, struct device *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int device_parse(const char *text, struct device *out, struct mesh_err *err);
 void device_fini(struct device *d);
 /* Appends the parts of the label's value, which may be NULL. */
 void device_list_split(const char *list, struct str_list *out);
@@ -39,4 +39,4 @@ struct device_request {
 	struct str_list ids;
 };
 /* Appends the CDI names that the request stands for. */
-int device_request_names(const struct device_request *r, struct str_list *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int device_request_names(const struct device_request *r, struct str_list *out, struct mesh_err *err);

@@ -34,10 +34,10 @@ struct gotmpl_functions {
  * Appends the result to out. strict: an absent field is an error, else it gives "<no value>". more may be NULL; its
  * functions are looked up before Go's own.
  */
-int gotmpl_run(const char *text, const json_t *value, bool strict, const struct gotmpl_functions *more, struct buf *out,
-               struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int gotmpl_run(const char *text, const json_t *value, bool strict, const struct gotmpl_functions *more,
+                             struct buf *out, struct mesh_err *err);
 /* Checks the syntax only, not the fields that it names. */
-int gotmpl_check(const char *text, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int gotmpl_check(const char *text, struct mesh_err *err);
 
 /* ---- for the caller's functions ---- */
 bool gotmpl_truth(const json_t *v);

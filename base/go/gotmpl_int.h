@@ -34,7 +34,7 @@ struct node {
 };
 
 /* Parses text into a tree; NULL for an empty text. Free it with nodes_free, also after an error. */
-int gotmpl_parse(const char *text, struct node **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int gotmpl_parse(const char *text, struct node **out, struct mesh_err *err);
 void nodes_free(struct node *n);
 
 #define ARGS_MAX 17

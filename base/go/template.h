@@ -5,5 +5,5 @@
 #include "base/go/gotmpl.h"
 
 /* Runs a template over a value. strict: an absent field is an error, else it gives "<no value>". */
-int template_run(const char *text, const json_t *value, bool strict, struct buf *out,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int template_run(const char *text, const json_t *value, bool strict, struct buf *out,
+                               struct mesh_err *err);

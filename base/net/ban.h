@@ -14,7 +14,7 @@ struct ban {
 struct ban_list VEC(struct ban);
 
 /* Reads "192.0.2.7" or "2001:db8::/64". MESH_E_INVALID, also for a range with bits behind its prefix. */
-int ban_parse(const char *text, struct ban *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ban_parse(const char *text, struct ban *out, struct mesh_err *err);
 /* The one spelling of a ban; that of a single address has no prefix. */
 #define BAN_TEXT_MAX (IP_ADDR_TEXT_MAX + 4)
 const char *ban_format(const struct ban *b, char out[BAN_TEXT_MAX]);

@@ -17,9 +17,9 @@ struct cidr {
 #define CIDR_TEXT_MAX 20
 
 /* "10.0.1.0/24", host bits cleared; without a prefix /32. MESH_E_INVALID, MESH_E_UNSUPPORTED for IPv6. */
-int cidr_parse(const char *text, struct cidr *out) MESH_MUST_CHECK;
+[[nodiscard]] int cidr_parse(const char *text, struct cidr *out);
 /* The address itself: 10.0.1.7 from "10.0.1.7" or "10.0.1.7/24". */
-int cidr_parse_addr(const char *text, uint32_t *out) MESH_MUST_CHECK;
+[[nodiscard]] int cidr_parse_addr(const char *text, uint32_t *out);
 const char *cidr_format(struct cidr c, char out[CIDR_TEXT_MAX]);
 const char *cidr_format_addr(uint32_t addr, char out[CIDR_TEXT_MAX]);
 

@@ -15,6 +15,6 @@ struct detach {
  * text: "ctrl-p,ctrl-q", "a,ctrl-["; NULL or "" for the default. what: "detach" or "escape", for the error.
  * MESH_E_INVALID.
  */
-int detach_parse(struct detach *d, const char *text, const char *what, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int detach_parse(struct detach *d, const char *text, const char *what, struct mesh_err *err);
 /* Appends p to out, except a tail that may become the keys. True: the keys were typed; input after them is dropped. */
 bool detach_scan(struct detach *d, const uint8_t *p, size_t n, struct buf *out);

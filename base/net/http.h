@@ -33,10 +33,10 @@ struct http_parser {
 void http_parser_init(struct http_parser *p, bool head);
 void http_parser_fini(struct http_parser *p);
 /* Parses up to n bytes and appends body bytes to body. *used: how many bytes belong to this response. */
-int http_parser_feed(struct http_parser *p, const void *in, size_t n, size_t *used, struct buf *body,
-                     struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int http_parser_feed(struct http_parser *p, const void *in, size_t n, size_t *used, struct buf *body,
+                                   struct mesh_err *err);
 /* The peer has closed the connection: an error unless that is how the body ends. */
-int http_parser_eof(struct http_parser *p, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int http_parser_eof(struct http_parser *p, struct mesh_err *err);
 
 /* Escapes for a path segment or query value. Appends to out. */
 void url_escape(struct buf *out, const char *text);

@@ -24,7 +24,7 @@ static inline bool ip_addrs_have(const struct ip_addrs *all, const struct ip_add
 }
 
 /* MESH_E_INVALID. "10.0.1.5/24" sets *prefix (nullable; 32/128 without one). */
-int ip_addr_parse(const char *text, struct ip_addr *out, unsigned *prefix) MESH_MUST_CHECK;
+[[nodiscard]] int ip_addr_parse(const char *text, struct ip_addr *out, unsigned *prefix);
 #define IP_ADDR_TEXT_MAX 46
 const char *ip_addr_format(const struct ip_addr *ip, char out[IP_ADDR_TEXT_MAX]);
 static inline bool ip_addr_is_v4(const struct ip_addr *ip)
@@ -50,7 +50,7 @@ static inline bool ip_text_is_loopback(const char *text)
  */
 #define IP_ADDR_NET6_BITS 96
 /* "fd00::/64"; NULL or "": none. bits is nullable. MESH_E_INVALID. */
-int ip_addr_parse_net6(const char *subnet6, struct ip_addr *net6, unsigned *bits) MESH_MUST_CHECK;
+[[nodiscard]] int ip_addr_parse_net6(const char *subnet6, struct ip_addr *net6, unsigned *bits);
 /* Are the first bits of both the same? */
 bool ip_addr_same_prefix(const struct ip_addr *a, const struct ip_addr *b, unsigned bits);
 /* subnet: "10.0.0.0/8". False also for a text that is none. */

@@ -35,8 +35,8 @@ struct relay {
 /* Appends a frame to out. */
 void relay_frame(struct buf *out, enum relay_kind kind, const void *p, size_t n);
 /* Gives the socket the frames of r->in until it blocks. MESH_E_PROTOCOL, -errno, or MESH_E_CLOSED with the other end's error. */
-int relay_write(struct relay *r, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int relay_write(struct relay *r, struct mesh_err *err);
 /* Reads from the socket once, and appends a frame to out if something came. -errno. */
-int relay_read(struct relay *r, struct buf *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int relay_read(struct relay *r, struct buf *out, struct mesh_err *err);
 /* Closes a socket with a reset, so that its peer does not take a part of the stream for the whole. */
 void relay_reset(int fd);

@@ -20,7 +20,7 @@ static inline struct ip_addr underlay_alias(const struct ip_addr *name)
 	return (struct ip_addr){ { [10] = 0xff, 0xff, 0xf0 | name->b[12], name->b[13], name->b[14], name->b[15] } };
 }
 /* addr: nullable. MESH_E_INVALID. */
-int underlay_parse(const char *text, struct ip_addr *name, struct ip_addr *addr) MESH_MUST_CHECK;
+[[nodiscard]] int underlay_parse(const char *text, struct ip_addr *name, struct ip_addr *addr);
 
 /*
  * A node behind NAT has no address that others can send to. Its data path address is a name from 0.64.0.0/10, which

@@ -25,5 +25,5 @@ struct ws_reader {
  * Reads what the client sent. Appends data to in, and answers to its pings and its close to reply. Returns 0; 1 when
  * the client has closed; MESH_E_PROTOCOL.
  */
-int ws_feed(struct ws_reader *w, const uint8_t *p, size_t n, struct buf *in, struct buf *reply,
-            struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ws_feed(struct ws_reader *w, const uint8_t *p, size_t n, struct buf *in, struct buf *reply,
+                          struct mesh_err *err);

@@ -13,9 +13,9 @@
 #define CHANNEL_FDS_MAX 8
 
 /* Sends one message with copies of the descriptors. Returns 0 or -errno. */
-int channel_send(int channel, const void *p, size_t n, const int *fds, size_t n_fds) MESH_MUST_CHECK;
+[[nodiscard]] int channel_send(int channel, const void *p, size_t n, const int *fds, size_t n_fds);
 /*
  * Returns the length of the next message; 0: the other end has gone; -EMSGSIZE: it was longer than cap; or -errno.
  * fds: NULL in the daemon; otherwise it has room for CHANNEL_FDS_MAX, and those that did not come are -1.
  */
-ssize_t channel_receive(int channel, void *p, size_t cap, int *fds) MESH_MUST_CHECK;
+[[nodiscard]] ssize_t channel_receive(int channel, void *p, size_t cap, int *fds);

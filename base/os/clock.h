@@ -27,10 +27,10 @@ static inline int64_t clock_mono_ms(void)
 /* RFC 3339 with nanoseconds, trailing zeros cut, "Z". 0 gives "0001-01-01T00:00:00Z" as Go does. */
 const char *clock_format(int64_t ns, char out[CLOCK_TEXT_MAX]);
 /* Accepts RFC 3339 with any offset, and unix seconds with a fraction ("1795180389.5"). */
-int clock_parse(const char *s, int64_t *out) MESH_MUST_CHECK;
+[[nodiscard]] int clock_parse(const char *s, int64_t *out);
 /* "1h2m3.5s"; "0s" for zero. */
 const char *duration_format(int64_t ns, char out[CLOCK_TEXT_MAX]);
 /* Accepts what Go's time.ParseDuration does. "0" needs no unit. */
-int duration_parse(const char *text, int64_t *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int duration_parse(const char *text, int64_t *out, struct mesh_err *err);
 /* Like docker's units.HumanDuration: "About a minute", "3 hours". */
 const char *duration_format_human(int64_t ns, char out[CLOCK_TEXT_MAX]);

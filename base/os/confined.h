@@ -12,7 +12,7 @@
 
 enum confined_program { CONFINED_SHIM, CONFINED_SELF, CONFINED_PROGRAMS };
 /* Opens the program's file. Later calls for the same program do nothing. */
-int confined_use(enum confined_program program, const char *path, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int confined_use(enum confined_program program, const char *path, struct mesh_err *err);
 /* fn hears of each confined_lost, on the thread that has called it. */
 void confined_on_lost(void (*fn)(void *arg, const char *name, const char *reason), void *arg);
 
@@ -29,8 +29,8 @@ struct confined {
  * Runs the program with name as argv[0], without the daemon's environment. It gets copies of fds from CHANNEL_FD + 1 on.
  * name is borrowed for good. Returns 0 or -errno.
  */
-int confined_start(struct confined *c, enum confined_program program, const char *name, const int *fds,
-                   size_t n_fds) MESH_MUST_CHECK;
+[[nodiscard]] int confined_start(struct confined *c, enum confined_program program, const char *name, const int *fds,
+                                 size_t n_fds);
 /* Kills and reaps the process if it runs, and closes the channel. Returns its result, as spawn.h does. */
 int confined_stop(struct confined *c);
 /*

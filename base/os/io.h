@@ -9,12 +9,12 @@
 #include "base/core/err.h"
 
 /* Writes all n bytes, also across signals. Returns 0 or -errno; errno is set too. */
-int write_all(int fd, const void *p, size_t n) MESH_MUST_CHECK;
+[[nodiscard]] int write_all(int fd, const void *p, size_t n);
 
 /* Returns a non-blocking unix stream socket that listens at path, in place of any file there; -1 with errno. */
-int listen_unix(const char *path, int backlog) MESH_MUST_CHECK;
+[[nodiscard]] int listen_unix(const char *path, int backlog);
 /* Reads one short message from a unix socket, and returns the descriptor that came with it, or -1. */
-int receive_fd(int conn) MESH_MUST_CHECK;
+[[nodiscard]] int receive_fd(int conn);
 /* Writes 2 * n digits and a NUL, and returns out. */
 char *hex_format(const void *p, size_t n, char *out);
 

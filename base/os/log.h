@@ -14,7 +14,7 @@ enum log_level { LOG_DEBUG_, LOG_INFO_, LOG_WARN_, LOG_ERROR_ };
 void log_set_level(enum log_level level);
 enum log_level log_get_level(void);
 /* "debug", "info", "warn", "error"; MESH_E_INVALID otherwise. */
-int log_level_parse(const char *name, enum log_level *out) MESH_MUST_CHECK;
+[[nodiscard]] int log_level_parse(const char *name, enum log_level *out);
 void log_line(enum log_level level, const char *fmt, ...) MESH_PRINTF(2, 3);
 
 #define log_debug(...) log_line(LOG_DEBUG_, __VA_ARGS__)

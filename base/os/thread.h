@@ -7,4 +7,4 @@
 #include "base/core/err.h"
 
 /* -errno. */
-int thread_start(pthread_t *thread, void *(*fn)(void *), void *arg) MESH_MUST_CHECK;
+[[nodiscard]] int thread_start(pthread_t *thread, void *(*fn)(void *), void *arg);

@@ -10,9 +10,9 @@ void base64_encode(struct buf *out, const void *p, size_t n);
 /* Returns the text with padding, in base64url if url is set. The caller frees. */
 char *base64_dup(const void *p, size_t n, bool url);
 /* Accepts standard base64 with padding. MESH_E_INVALID. */
-int base64_decode(const char *text, struct bytes *out) MESH_MUST_CHECK;
+[[nodiscard]] int base64_decode(const char *text, struct bytes *out);
 /* Accepts either alphabet, with or without padding. MESH_E_INVALID. */
-int base64url_decode(const char *text, struct bytes *out) MESH_MUST_CHECK;
+[[nodiscard]] int base64url_decode(const char *text, struct bytes *out);
 /* Appends what text stands for, in either alphabet. It skips white space and stops at any other invalid character. */
 void base64_decode_lenient(const char *text, struct buf *out);
 /* The form for URLs, without padding. */

@@ -22,8 +22,8 @@ struct credentials {
 };
 
 /* out begins empty, and needs credentials_fini also after an error. */
-int credentials_parse(const void *text, size_t n, enum credentials_syntax syntax, struct credentials *out,
-                      struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int credentials_parse(const void *text, size_t n, enum credentials_syntax syntax, struct credentials *out,
+                                    struct mesh_err *err);
 /* Wipes the values. */
 void credentials_fini(struct credentials *c);
 #define CLEAN_CREDENTIALS __attribute__((cleanup(credentials_fini)))

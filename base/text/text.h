@@ -12,9 +12,9 @@
 #include "base/core/err.h"
 
 /* Removes a byte order mark, converts UTF-16, and turns \r\n and \r into \n. name: the file's, for errors. */
-int text_plain(struct buf *text, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int text_plain(struct buf *text, const char *name, struct mesh_err *err);
 /* The same for files that may hold any bytes but NUL, such as paths: what is not UTF-8 stays as it is. */
-int text_plain_bytes(struct buf *text, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int text_plain_bytes(struct buf *text, const char *name, struct mesh_err *err);
 
 /* The Damerau-Levenshtein distance of two words; 40 if one is longer than that. */
 unsigned text_distance(const char *a, const char *b);

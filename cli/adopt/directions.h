@@ -5,5 +5,5 @@
 #include "cli/adopt/hosts.h"
 
 /* They return 1 after a dry run. */
-int adopt_forward(struct adoption *a, struct mesh_err *err) MESH_MUST_CHECK;
-int adopt_undo(struct adoption *a, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int adopt_forward(struct adoption *a, struct mesh_err *err);
+[[nodiscard]] int adopt_undo(struct adoption *a, struct mesh_err *err);

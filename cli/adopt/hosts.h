@@ -49,7 +49,7 @@ struct adoption {
 	const char *on_failure; /* what the user must know if the present step fails */
 };
 
-int host_add(struct adoption *a, const char *target, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int host_add(struct adoption *a, const char *target, struct mesh_err *err);
 void hosts_fini(struct adoption *a);
 struct machine *host_machine(const struct host *h);
 const char *host_name(const struct host *h);
@@ -61,12 +61,12 @@ const json_t *host_node(const struct host *h);
 json_t *host_node_request(const struct host *h);
 bool host_in_swarm(const struct host *h);
 /* Runs fn for all machines at once. The error is that of the first which failed. */
-int hosts_each(struct adoption *a, int (*fn)(struct host *, struct mesh_err *), struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int hosts_each(struct adoption *a, int (*fn)(struct host *, struct mesh_err *), struct mesh_err *err);
 size_t hosts_in_swarm(const struct adoption *a);
 size_t hosts_marked(const struct adoption *a, const char *mark);
-int host_look(struct host *h, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int host_look(struct host *h, struct mesh_err *err);
 /* Keeps other adoptions away from the machine until this process ends. */
-int host_lock(struct host *h, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int host_lock(struct host *h, struct mesh_err *err);
 
 /* A client of one of the machine's daemons. */
 struct cli *host_api(struct host *h, enum engine e);
@@ -75,19 +75,20 @@ struct cli *manager_api(struct adoption *a, enum engine e);
 void host_disconnect(struct host *h, enum engine e);
 
 /* Runs call, which is shell code, with the words (may be NULL) as further arguments. out (may be NULL) gets its JSON. */
-int host_step(struct host *h, const char *call, const struct str_list *words, json_t **out,
-              struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int host_step(struct host *h, const char *call, const struct str_list *words, json_t **out,
+                            struct mesh_err *err);
 /* The same with one word, or NULL. */
-int host_do(struct host *h, const char *call, const char *word, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int host_do(struct host *h, const char *call, const char *word, struct mesh_err *err);
 /* As host_step, on this computer. */
-int local_step(const char *call, const struct str_list *words, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
-int record_store(struct adoption *a, const char *name, const json_t *value, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int local_step(const char *call, const struct str_list *words, json_t **out, struct mesh_err *err);
+[[nodiscard]] int record_store(struct adoption *a, const char *name, const json_t *value, struct mesh_err *err);
 
 void adoption_say(struct adoption *a, const char *fmt, ...) MESH_PRINTF(2, 3);
 /* Prints the plan and asks, then locks the machines. Returns 1 if the command ends here without an error. */
-int adoption_confirm(struct adoption *a, const char *question, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int adoption_confirm(struct adoption *a, const char *question, struct mesh_err *err);
 /* Only asks. Fails with the words of `refused` unless the user agrees. */
-int adoption_ask(struct adoption *a, const char *question, const char *refused, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int adoption_ask(struct adoption *a, const char *question, const char *refused, struct mesh_err *err);
 /* Calls check until it returns 0. After that many seconds its last error counts. */
-int adoption_await(struct adoption *a, double seconds, int (*check)(struct adoption *, void *, struct mesh_err *),
-                   void *arg, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int adoption_await(struct adoption *a, double seconds,
+                                 int (*check)(struct adoption *, void *, struct mesh_err *), void *arg,
+                                 struct mesh_err *err);

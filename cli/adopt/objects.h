@@ -5,14 +5,14 @@
 #include "cli/adopt/hosts.h"
 
 /* Has a task of the swarm give out the secrets, and keeps them in the memory of its machine. */
-int secrets_read(struct adoption *a, struct mesh_err *err) MESH_MUST_CHECK;
-int secrets_remove_reader(struct adoption *a, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int secrets_read(struct adoption *a, struct mesh_err *err);
+[[nodiscard]] int secrets_remove_reader(struct adoption *a, struct mesh_err *err);
 /* Fills a->secrets from there. */
-int secrets_fetch(struct adoption *a, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int secrets_fetch(struct adoption *a, struct mesh_err *err);
 
 /* The config-only networks of one machine. */
-int objects_create_local(struct host *h, struct cli *c, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int objects_create_local(struct host *h, struct cli *c, struct mesh_err *err);
 /* Networks, secrets, configs and services. A service that is refused keeps no other from being created. */
-int objects_create(struct adoption *a, struct cli *c, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int objects_create(struct adoption *a, struct cli *c, struct mesh_err *err);
 /* Removes the constraints that were only for the first start. */
-int objects_unpin(struct adoption *a, struct cli *c, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int objects_unpin(struct adoption *a, struct cli *c, struct mesh_err *err);

@@ -5,13 +5,13 @@
 #include "cli/adopt/hosts.h"
 
 /* Connects to all machines and reads the records. a->survey then has the swarm's nodes at least. */
-int observe_hosts(struct adoption *a, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int observe_hosts(struct adoption *a, struct mesh_err *err);
 /* Replaces a->survey and a->plan. Without measure the plan lacks the sizes of volumes, and most of its Setup. */
-int observe_swarm(struct adoption *a, bool measure, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int observe_swarm(struct adoption *a, bool measure, struct mesh_err *err);
 /* The survey has no Nodes and Services if no manager answers. */
-int observe_meshd(struct adoption *a, bool measure, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int observe_meshd(struct adoption *a, bool measure, json_t **out, struct mesh_err *err);
 /*
  * Has an earlier run begun to stop the swarm, and has nobody made it active again? Fails if the record no longer says where the
  * data is.
  */
-int observe_stopping(struct adoption *a, bool *stopping, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int observe_stopping(struct adoption *a, bool *stopping, struct mesh_err *err);

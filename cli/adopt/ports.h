@@ -5,8 +5,8 @@
 #include "cli/adopt/hosts.h"
 
 /* Adds to the plan which ports are open now. */
-int ports_describe(struct adoption *a, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ports_describe(struct adoption *a, struct mesh_err *err);
 /* Records which are open now. */
-int ports_record(struct adoption *a, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ports_record(struct adoption *a, struct mesh_err *err);
 /* Compares them with the record, if there is one. It stays while they differ: the plan then has ChangedPorts, and this fails. */
-int ports_compare(struct adoption *a, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ports_compare(struct adoption *a, struct mesh_err *err);

@@ -5,4 +5,4 @@
 #include "cli/adopt/hosts.h"
 
 /* What meshd would refuse becomes an error of the plan. The manager must have meshd's programs. */
-int trial_run(struct adoption *a, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int trial_run(struct adoption *a, struct mesh_err *err);

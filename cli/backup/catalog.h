@@ -51,7 +51,7 @@ struct catalog {
 struct saved_list VEC(const struct saved *);
 
 /* Reads the output of "restic snapshots --json". Snapshots of other programs are skipped. */
-int catalog_parse(const char *json, size_t n, struct catalog *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int catalog_parse(const char *json, size_t n, struct catalog *out, struct mesh_err *err);
 void catalog_fini(struct catalog *c);
 #define CLEAN_CATALOG __attribute__((cleanup(catalog_fini)))
 

@@ -49,14 +49,14 @@ struct restic_stream {
 };
 
 /* Reads a file of credentials, and prints its warnings. *out is an array for struct restic. */
-int restic_read_env(const char *path, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int restic_read_env(const char *path, json_t **out, struct mesh_err *err);
 /* Returns a warning if the password of an opened repository is short, and NULL otherwise. The caller frees the text. */
 char *restic_password_warning(const struct restic *r);
 void restic_print_warning(const struct restic *r);
 
 /* Starts restic with args, which end with NULL. After a success, the caller must call restic_end. */
-int restic_begin(const struct restic *r, const char *const *args, enum restic_direction direction,
-                 struct restic_stream *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int restic_begin(const struct restic *r, const char *const *args, enum restic_direction direction,
+                               struct restic_stream *out, struct mesh_err *err);
 /* Writes to its input. Returns false if restic has ended, and restic_end then says why. */
 bool restic_write(struct restic_stream *s, const void *p, size_t n);
 /* Tells restic that its input is complete. */
@@ -65,12 +65,12 @@ void restic_commit(struct restic_stream *s);
  * Waits for restic, or stops it if its input is uncommitted. Returns MESH_E_IN_USE if the repository is locked,
  * MESH_E_EXHAUSTED if it is full, and MESH_E_CORRUPT if a check has found damage.
  */
-int restic_end(struct restic_stream *s, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int restic_end(struct restic_stream *s, struct mesh_err *err);
 
 /* Runs restic to its end, and discards its output. */
-int restic_run(const struct restic *r, const char *const *args, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int restic_run(const struct restic *r, const char *const *args, struct mesh_err *err);
 #define RESTIC(r, err, ...) restic_run(r, (const char *const[]){ __VA_ARGS__, NULL }, err)
 /* Creates the repository. Returns MESH_E_CONFLICT if it exists. */
-int restic_create(const struct restic *r, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int restic_create(const struct restic *r, struct mesh_err *err);
 /* Lists the snapshots. This must be the first use of a repository, because it sets r->cut_password. */
-int restic_list(struct restic *r, struct catalog *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int restic_list(struct restic *r, struct catalog *out, struct mesh_err *err);

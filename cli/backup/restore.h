@@ -31,10 +31,10 @@ struct restore {
 /* ---- restore_send.c ---- */
 
 /* Sends a file of the repository to the daemon. The errors of an image come in the answer's stream. */
-int restore_send_file(struct restore *r, const struct saved *s, struct http_request req, json_t **answer,
-                      struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int restore_send_file(struct restore *r, const struct saved *s, struct http_request req, json_t **answer,
+                                    struct mesh_err *err);
 bool restore_is_agreed(const struct restore *r, const char *question);
-int restore_require_consent(const struct restore *r, const char *question, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int restore_require_consent(const struct restore *r, const char *question, struct mesh_err *err);
 
 /* ---- restore_choice.c ---- */
 
@@ -42,8 +42,8 @@ int restore_require_consent(const struct restore *r, const char *question, struc
 bool saved_is_inside(const struct saved *inner, const struct saved *outer);
 bool restore_has_image(struct cli *c, const char *name);
 /* cluster is the id of this node's cluster, or "" if the node is in none. from is as the flag. */
-int restore_choose_backup(struct restore *r, const struct catalog *all, const char *cluster, const char *from,
-                          struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int restore_choose_backup(struct restore *r, const struct catalog *all, const char *cluster,
+                                        const char *from, struct mesh_err *err);
 void restore_print_backup(const struct restore *r);
 /* Returns the name of the latest backup at whose time the volume had these files. An unchanged one is not stored again. */
 const char *restore_saved_at(const struct restore *r, const struct saved *s);
@@ -55,15 +55,15 @@ void restore_print_volume(const struct restore *r, const struct saved *s);
 
 void restore_load_images(struct restore *r);
 /* Services find their images by the id, but the next deploy or build asks for the name. */
-int restore_tags(struct restore *r, struct mesh_err *err) MESH_MUST_CHECK;
-int restore_make_cluster(struct restore *r, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int restore_tags(struct restore *r, struct mesh_err *err);
+[[nodiscard]] int restore_make_cluster(struct restore *r, struct mesh_err *err);
 void restore_print_join(struct cli *c);
 /* Lets the paused nodes start tasks, unless a volume that the tasks need is missing. */
-int restore_finish_cluster(struct restore *r, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int restore_finish_cluster(struct restore *r, struct mesh_err *err);
 
 /* ---- restore_volumes.c ---- */
 
-int restore_update_node(struct cli *c, const json_t *node, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int restore_update_node(struct cli *c, const json_t *node, struct mesh_err *err);
 /* Returns "" if the node takes no part in an unfinished restore. */
 const char *restore_label(const json_t *node);
-int restore_volumes(struct restore *r, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int restore_volumes(struct restore *r, struct mesh_err *err);

@@ -6,4 +6,4 @@
 #include "cli/core/api.h"
 
 /* Gives those services FOLDER_LACKS_LABEL, prints what their owner can do, and counts them in *held. */
-int unsaved_hold(struct cli *c, const struct saved *state, size_t *held, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int unsaved_hold(struct cli *c, const struct saved *state, size_t *held, struct mesh_err *err);

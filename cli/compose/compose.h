@@ -77,8 +77,8 @@ struct compose {
 	void *deployed_arg;
 };
 
-int compose_load(struct compose *c, const struct compose_file *files, size_t n, const struct compose_opts *opts,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int compose_load(struct compose *c, const struct compose_file *files, size_t n,
+                               const struct compose_opts *opts, struct mesh_err *err);
 void compose_fini(struct compose *c);
 
 /*
@@ -91,7 +91,7 @@ void compose_fini(struct compose *c);
  *            With "never_pull": it has pull_policy: never
  *   places   {"services.web":"stack.yml:12"}, for messages about errors of the daemon
  */
-int compose_plan(struct compose *c, const char *stack, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int compose_plan(struct compose *c, const char *stack, json_t **out, struct mesh_err *err);
 
 /* Writes the canonical form as YAML, with the keys in docker's order. */
 void compose_emit(const struct compose *c, struct buf *out);

@@ -12,7 +12,7 @@
  * Adds the variables to the mapping. A variable in a value comes from env, or else from the mapping. If neither has it,
  * the line gets a warning. warnings may be NULL.
  */
-int dotenv_parse(struct arena *a, struct buf *text, const char *file, const struct compose_env *env, struct cv *map,
-                 struct str_list *warnings, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int dotenv_parse(struct arena *a, struct buf *text, const char *file, const struct compose_env *env,
+                               struct cv *map, struct str_list *warnings, struct mesh_err *err);
 /* Writes the line from which dotenv_parse reads this value. */
 void dotenv_format(struct buf *out, const char *name, const char *value);

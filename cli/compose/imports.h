@@ -10,6 +10,6 @@
 #define IMPORT_MAX_NODES (4 * COMPOSE_MAX_NODES)
 
 /* Takes include out of a checked file. *out gets the merged sections of its files, or stays NULL. */
-int import_included(struct loader *l, struct cv *root, struct cv **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int import_included(struct loader *l, struct cv *root, struct cv **out, struct mesh_err *err);
 /* Merges each service of a checked file over the one that it extends, which may be an included one. */
-int import_extended(struct loader *l, struct cv *root, const struct cv *included, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int import_extended(struct loader *l, struct cv *root, const struct cv *included, struct mesh_err *err);

@@ -19,11 +19,11 @@ struct compose_env {
  * Replaces variables in all values of the sections in which docker does. unset gets the names of variables without a
  * value.
  */
-int interpolate(struct arena *a, struct cv *root, const struct compose_env *env, struct str_list *unset,
-                struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int interpolate(struct arena *a, struct cv *root, const struct compose_env *env, struct str_list *unset,
+                              struct mesh_err *err);
 /*
  * Replaces variables in one text. -1: the syntax is wrong; -2: a required variable is missing, *need has its name and
  * message; -3: the result is too long; -4: a value is not UTF-8.
  */
-int interpolate_text(struct arena *a, const char *text, const struct compose_env *env, struct str_list *unset,
-                     const char **out, const char **need) MESH_MUST_CHECK;
+[[nodiscard]] int interpolate_text(struct arena *a, const char *text, const struct compose_env *env,
+                                   struct str_list *unset, const char **out, const char **need);

@@ -15,11 +15,11 @@ struct loader {
 	const struct trail *trail; /* the include or extends that is being followed */
 };
 
-int load_yaml(struct check *ck, const struct compose_file *f, struct cv **root, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int load_yaml(struct check *ck, const struct compose_file *f, struct cv **root, struct mesh_err *err);
 /* Fills in the variables and checks the keys. */
-int load_checked(struct check *ck, struct cv *root, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int load_checked(struct check *ck, struct cv *root, struct mesh_err *err);
 /* Does all other steps for the YAML of one file, and merges it into *all, which is NULL at first. */
-int load_into(struct loader *l, struct cv *root, struct cv **all, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int load_into(struct loader *l, struct cv *root, struct cv **all, struct mesh_err *err);
 /* The value at the key if schema_check has looked at it and it is a mapping; otherwise NULL. */
 struct cv *checked_map(const struct cv *map, const char *key);
 /* Who answers for what may hold secrets. */

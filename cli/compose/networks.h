@@ -7,4 +7,4 @@
 
 #include "cli/compose/schema.h"
 
-int translate_networks(struct plan *p, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int translate_networks(struct plan *p, struct mesh_err *err);

@@ -71,7 +71,7 @@ const char *file_path(struct check *ck, const char *path);
 /* norm.c: the same, without "." and "..". */
 const char *clean_path(struct check *ck, const char *path);
 /* Checks the tree of one file and brings it into the canonical form, in place. */
-int schema_check(struct check *ck, struct cv *root, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int schema_check(struct check *ck, struct cv *root, struct mesh_err *err);
 /* Returns the error "file:line: path must be a <what>". */
 int must_be(struct check *ck, const struct cv *v, const struct cv_path *at, const char *what, struct mesh_err *err);
 /* With compose_opts.raw: a value that contains a variable, so that its type is not known yet. */
@@ -114,8 +114,8 @@ const char *plan_name(struct plan *p, const char *section, const char *key);
 const json_t *plan_deployed(struct plan *p, const char *service);
 /* The service's label mesh.pod; "": it has none. */
 const char *service_pod(const struct cv *s);
-int service_body(struct plan *p, const char *name, const struct cv *s, json_t **out,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int service_body(struct plan *p, const char *name, const struct cv *s, json_t **out,
+                               struct mesh_err *err);
 /* Returns the text with a hyphen for each dot. */
 const char *plan_undotted(struct plan *p, const char *text);
 /* command.c: a service that runs with the words of docker stack keeps them. */
@@ -129,14 +129,14 @@ bool is_address(const char *path);
 /* What there is to build for a service with a section build. */
 json_t *build_plan(struct plan *p, const char *service, const struct cv *s);
 /* restrictions.c: fails if the service has a restriction that its spec cannot carry. */
-int service_refusals(struct plan *p, const char *name, const struct cv *s, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int service_refusals(struct plan *p, const char *name, const struct cv *s, struct mesh_err *err);
 /* Adds security_opt to the API's Privileges. */
-int service_security(struct plan *p, const char *name, const struct cv *s, json_t *privileges,
-                     struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int service_security(struct plan *p, const char *name, const struct cv *s, json_t *privileges,
+                                   struct mesh_err *err);
 /* devices.c: adds the devices that the service asks for to the labels of its containers. */
-int service_devices(const char *name, const struct cv *s, json_t *labels, struct mesh_err *err) MESH_MUST_CHECK;
-int service_mounts(struct plan *p, const char *name, const struct cv *s, json_t **out,
-                   struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int service_devices(const char *name, const struct cv *s, json_t *labels, struct mesh_err *err);
+[[nodiscard]] int service_mounts(struct plan *p, const char *name, const struct cv *s, json_t **out,
+                                 struct mesh_err *err);
 /* The labels of the file and {"com.docker.stack.namespace": stack}. */
 json_t *plan_labels(const struct plan *p, const struct cv *labels);
 json_t *json_dict(const struct cv *dict);

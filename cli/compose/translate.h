@@ -5,9 +5,9 @@
 #include "cli/compose/schema.h"
 
 /* Changes p->c->root in place. */
-int translate(struct plan *p, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int translate(struct plan *p, struct mesh_err *err);
 /* shipped.c: its step for one service. */
-int translate_shipped(struct plan *p, const char *name, struct cv *service, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int translate_shipped(struct plan *p, const char *name, struct cv *service, struct mesh_err *err);
 /* Is it a bind mount of a path in the stack's own folder? */
 bool translate_is_own(const struct compose_opts *o, const struct cv *mount);
 /* Does a service that keeps its files mount the same source of the stack's own folder without :ro? */

@@ -106,7 +106,7 @@ int cv_fail(const struct cv *v, struct mesh_err *err, const char *fmt, ...) MESH
  * Reads the first document of a YAML file. Plain scalars get the same type as in docker (core schema, and octal with a
  * leading 0). Errors: a duplicate key, an unknown or circular alias, anything above the limits.
  */
-int yaml_read(struct arena *a, const char *file, const char *text, size_t len, struct cv **out,
-              struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int yaml_read(struct arena *a, const char *file, const char *text, size_t len, struct cv **out,
+                            struct mesh_err *err);
 /* Finds the type of a plain scalar: sets kind, i, f. */
 void yaml_resolve(struct cv *v);

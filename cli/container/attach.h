@@ -12,4 +12,4 @@ struct attachment {
 	bool signals; /* passes our signals on */
 };
 /* For a command with the flag --detach-keys. Returns the container's exit status; 0 if the user has detached. */
-int attach_container(struct cli *c, const struct attachment *a, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int attach_container(struct cli *c, const struct attachment *a, struct mesh_err *err);

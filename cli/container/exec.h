@@ -17,5 +17,5 @@ struct terminal_use {
  * Connects standard input, output and error with a raw connection until it ends. early: bytes that were received
  * before. For a tty, our terminal is made raw, and the remote one gets our window's size.
  */
-int attach_terminal(struct cli *c, struct terminal_use *use, int sock, const struct buf *early,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int attach_terminal(struct cli *c, struct terminal_use *use, int sock, const struct buf *early,
+                                  struct mesh_err *err);

@@ -7,7 +7,7 @@
 #include "cli/core/command.h"
 
 /* *out is the caller's also after an error. attached: the client will take the container's output. */
-int options_body(struct cli *c, bool attached, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int options_body(struct cli *c, bool attached, json_t **out, struct mesh_err *err);
 
 /* Flags of docker's client for what meshd refuses. */
 #define CONTAINER_FLAGS_REFUSED                                                                                        \

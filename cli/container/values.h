@@ -11,10 +11,10 @@
 #include "base/core/err.h"
 
 /* "on-failure:3" -> RestartPolicy */
-int value_restart(const char *text, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int value_restart(const char *text, json_t **out, struct mesh_err *err);
 /* "/dev/a[:/dev/b][:rwm]" -> an item of Devices; a CDI name ("vendor.com/class=name") -> that text. */
-int value_device(const char *text, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int value_device(const char *text, json_t **out, struct mesh_err *err);
 /* "all", "2", "device=0,capabilities=utility" -> an item of DeviceRequests */
-int value_gpus(const char *text, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int value_gpus(const char *text, json_t **out, struct mesh_err *err);
 /* "blue", "name=blue,alias=a,ip=10.0.0.2" -> an item of EndpointsConfig, with its key in the member "Target" */
-int value_network(const char *text, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int value_network(const char *text, json_t **out, struct mesh_err *err);

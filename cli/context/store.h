@@ -26,18 +26,18 @@ void context_fini(struct context *x);
 /* part: "meta" or "tls". */
 char *context_dir(const char *name, const char *part);
 /* MESH_E_NOT_FOUND if there is none of that name. */
-int context_read(const char *name, struct context *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int context_read(const char *name, struct context *out, struct mesh_err *err);
 /* Creates or replaces the context that meta names. */
-int context_write(const struct context *x, struct mesh_err *err) MESH_MUST_CHECK;
-int context_remove(const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int context_write(const struct context *x, struct mesh_err *err);
+[[nodiscard]] int context_remove(const char *name, struct mesh_err *err);
 /* The meta of all contexts, sorted by name, after that of the default one. */
 json_t *context_list(void);
 
 /* The name of the variable that chooses a daemon whatever config.json says; NULL if none is set. */
 const char *context_overridden(void);
 /* Remembers that meshctl made this context the current one. On a node, commands follow no other. */
-int context_note_choice(const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int context_note_choice(const char *name, struct mesh_err *err);
 /* The name of the context that commands use. */
 char *context_current(const struct cli *c);
 /* Sets c->host and the files for TLS by the current context, unless -H has set the host. */
-int context_apply(struct cli *c, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int context_apply(struct cli *c, struct mesh_err *err);

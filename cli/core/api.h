@@ -18,20 +18,20 @@
 #define API_UNAVAILABLE MESH_E_NO_LEADER
 
 /* path is a printf format without the version prefix. Escape user input in it with url_escape. */
-int api_get(struct cli *c, json_t **out, struct mesh_err *err, const char *path, ...) MESH_MUST_CHECK MESH_PRINTF(4, 5);
+[[nodiscard]] int api_get(struct cli *c, json_t **out, struct mesh_err *err, const char *path, ...) MESH_PRINTF(4, 5);
 /* body and out may be NULL. An empty answer gives JSON null. */
-int api_post(struct cli *c, json_t *body, json_t **out, struct mesh_err *err, const char *path, ...) MESH_MUST_CHECK
+[[nodiscard]] int api_post(struct cli *c, json_t *body, json_t **out, struct mesh_err *err, const char *path, ...)
 	MESH_PRINTF(5, 6);
-int api_delete(struct cli *c, json_t **out, struct mesh_err *err, const char *path, ...) MESH_MUST_CHECK
+[[nodiscard]] int api_delete(struct cli *c, json_t **out, struct mesh_err *err, const char *path, ...)
 	MESH_PRINTF(4, 5);
 /* For requests that need another method, extra headers or the answer's status. */
-int api_call(struct cli *c, struct http_request *req, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int api_call(struct cli *c, struct http_request *req, json_t **out, struct mesh_err *err);
 /* The same, and out gets the JSON of a refusal too. */
-int api_call_refusable(struct cli *c, struct http_request *req, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int api_call_refusable(struct cli *c, struct http_request *req, json_t **out, struct mesh_err *err);
 /* Starts a request whose answer is then read with http_read(c->http, ...). An error status is returned as an error. */
-int api_stream(struct cli *c, struct http_request *req, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int api_stream(struct cli *c, struct http_request *req, struct mesh_err *err);
 /* Connects and agrees on an API version. The first call does it if this was not called before. */
-int api_ping(struct cli *c, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int api_ping(struct cli *c, struct mesh_err *err);
 /* The agreed version as path prefix: "/v1.44". */
 const char *api_prefix(const struct cli *c);
 

@@ -93,7 +93,7 @@ extern const size_t global_nflags;
  * Finds the command in argv, below c->root, and parses its flags. *help: --help was given. An error's message ends with the command
  * that shows the help.
  */
-int args_parse(struct cli *c, int argc, char **argv, bool *help, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int args_parse(struct cli *c, int argc, char **argv, bool *help, struct mesh_err *err);
 void args_clear(struct cli *c);
 
 /* The values of flags. Asking for a flag that the command does not have is a programmer error. */

@@ -7,7 +7,7 @@
 #include "base/core/err.h"
 
 /* Returns a socket for the plain bytes, which the caller owns. */
-int dial(const char *host, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int dial(const char *host, struct mesh_err *err);
 /* Raises the limit of open files, for a command that holds many connections. */
 void dial_allow_many(void);
 /* A connection ended too early, with error rc: says why, if it is known. begun: an answer had begun. Returns the code. */

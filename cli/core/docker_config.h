@@ -18,4 +18,4 @@ json_t *docker_config_read(void);
 /* Returns a negative code, 0 if config is to be saved, or 1 if nothing has changed. */
 typedef int (*docker_config_fn)(json_t *config, const void *arg, struct mesh_err *err);
 /* Reads the file, lets fn change it, and replaces it. A file that cannot be read is an error, and stays as it is. */
-int docker_config_change(docker_config_fn fn, const void *arg, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int docker_config_change(docker_config_fn fn, const void *arg, struct mesh_err *err);

@@ -15,8 +15,8 @@
 #include "base/go/template.h"
 
 /* The same for printing with terminal_raw: if stdout is a terminal, the value's texts are escaped. */
-int template_show(const char *text, const json_t *value, bool strict, struct buf *out,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int template_show(const char *text, const json_t *value, bool strict, struct buf *out,
+                                struct mesh_err *err);
 /*
  * A copy whose keys and texts went through terminal_escape. Without layout, no value can begin a line or a column of a
  * view.
@@ -33,7 +33,7 @@ struct list_view {
 	const char *quiet; /* the field -q prints */
 };
 /* Prints rows, an array of objects of strings, in the way of --format and -q. format "": the view's table. */
-int list_print(const struct list_view *view, const json_t *rows, const char *format, bool quiet,
-               struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int list_print(const struct list_view *view, const json_t *rows, const char *format, bool quiet,
+                             struct mesh_err *err);
 /* Prints what inspect commands do: an indented array, or the template for each item. */
-int inspect_print(const json_t *items, const char *format, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int inspect_print(const json_t *items, const char *format, struct mesh_err *err);

@@ -43,11 +43,11 @@ struct http {
 struct http *http_new(const char *host);
 void http_free(struct http *h);
 /* Sends the request and reads the answer's headers. */
-int http_begin(struct http *h, const struct http_request *req, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int http_begin(struct http *h, const struct http_request *req, struct mesh_err *err);
 /* Appends the next body bytes. 1: there may be more; 0: the end. */
-int http_read(struct http *h, struct buf *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int http_read(struct http *h, struct buf *out, struct mesh_err *err);
 /* http_begin and the whole body, at most 256 MiB. */
-int http_call(struct http *h, const struct http_request *req, int *status, struct buf *body,
-              struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int http_call(struct http *h, const struct http_request *req, int *status, struct buf *body,
+                            struct mesh_err *err);
 /* After an upgrade: the caller now owns the socket. early: bytes received after the headers. */
 int http_take(struct http *h, struct buf *early);

@@ -41,4 +41,4 @@ int64_t poller_deadline(int64_t timeout_ns);
 void poller_sleep(const struct poller *p);
 bool poller_expired(const struct poller *p);
 /* Takes the result of every round. If it is a failure to wait out, clears err (may be NULL) and returns true. */
-bool poller_retries(struct poller *p, int rc, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] bool poller_retries(struct poller *p, int rc, struct mesh_err *err);

@@ -19,7 +19,7 @@
  * Moves the members "HostIP" of an array of PortConfig into a label. A port that is named once for each of its
  * addresses stays once. Without any address the labels stay as they are.
  */
-int ports_bind(json_t *ports, json_t *labels, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ports_bind(json_t *ports, json_t *labels, struct mesh_err *err);
 /*
  * The reverse, for a change of the ports: gives each port its addresses, once for each, and removes the label. shared:
  * also those of PORTS_LABEL, unless it has ranges. Returns the new array.

@@ -36,11 +36,11 @@ struct program {
 };
 
 /* Returns the pid once the program runs, or a negative code: -ENOENT if there is no such program. */
-pid_t program_start(const struct program *p, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] pid_t program_start(const struct program *p, struct mesh_err *err);
 /* Replaces this process with the program. Returns only after a failure, with its code. */
 int program_exec(const struct program *p, struct mesh_err *err);
 /* Calls fn in a copy of this process, which exits with fn's result and flushes no stream. Returns its pid, or -errno. */
-pid_t program_fork(int (*fn)(const void *arg), const void *arg) MESH_MUST_CHECK;
+[[nodiscard]] pid_t program_fork(int (*fn)(const void *arg), const void *arg);
 
 /* Blocks until the child has ended. Returns its exit status, 128 + the signal that has killed it, or -errno. */
 int program_wait(pid_t pid);
@@ -53,9 +53,9 @@ bool program_has_ended(pid_t pid);
  * argv[0] is searched in $PATH, and reads input. Appends its standard output, at most 4 MiB, to out. quiet: its
  * standard error is dropped. Returns its exit status, or a negative code: -ENOENT if there is no such program.
  */
-int program_run(const char *const *argv, const struct buf *input, bool quiet, struct buf *out,
-                struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int program_run(const char *const *argv, const struct buf *input, bool quiet, struct buf *out,
+                              struct mesh_err *err);
 /* Returns a descriptor of a file in memory with these bytes, or a negative code. */
-int program_input(const struct buf *input, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int program_input(const struct buf *input, struct mesh_err *err);
 /* The directory of this program; NULL if /proc does not tell. The caller frees it. */
 char *program_own_dir(void);

@@ -28,6 +28,6 @@ char *registry_auth(const char *image);
 char *registry_config(void);
 
 /* Keeps credentials, which are in the form of the API. Returns 1 if they are in config.json itself, else 0. */
-int registry_store(const json_t *credentials, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int registry_store(const json_t *credentials, struct mesh_err *err);
 /* MESH_E_NOT_FOUND: there are no credentials for the server. */
-int registry_erase(const char *server, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int registry_erase(const char *server, struct mesh_err *err);

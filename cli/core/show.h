@@ -30,23 +30,23 @@ int natural_cmp(const char *a, const char *b);
 void sort_rows(json_t *rows, const char *path);
 bool task_awaits_volume(const json_t *task);
 /* The table of "service ps", "node ps" and "stack ps". Looks up the names of nodes and services unless --no-resolve. */
-int tasks_print(struct cli *c, json_t *tasks, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int tasks_print(struct cli *c, json_t *tasks, struct mesh_err *err);
 
 /* Runs fn for each argument. Errors are printed at once; the exit status is then 1. */
-int each_arg(struct cli *c, int (*fn)(struct cli *, const char *, struct mesh_err *),
-             struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int each_arg(struct cli *c, int (*fn)(struct cli *, const char *, struct mesh_err *),
+                           struct mesh_err *err);
 /* Sends DELETE path/<arg> for each argument, and prints the argument. */
-int remove_each(struct cli *c, const char *path, const char *query, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int remove_each(struct cli *c, const char *path, const char *query, struct mesh_err *err);
 /* Prints the objects that were found, then errors for those that were not. */
-int inspect_each(struct cli *c, const char *path, const char *query,
-                 int (*pretty)(struct cli *, json_t *, struct mesh_err *), struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int inspect_each(struct cli *c, const char *path, const char *query,
+                               int (*pretty)(struct cli *, json_t *, struct mesh_err *), struct mesh_err *err);
 /* Asks the question on stderr; true for "y". */
 bool confirm(const char *question);
 /* Reads a whole file, or standard input for "-". At most max bytes. */
-int read_input(const char *path, size_t max, struct bytes *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int read_input(const char *path, size_t max, struct bytes *out, struct mesh_err *err);
 
 /* Turns a time, or a duration before now, into the daemon's form "1795180248.000000000". */
-int since_param(const char *text, char *out, size_t cap, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int since_param(const char *text, char *out, size_t cap, struct mesh_err *err);
 
 /* Splits the framed stream of logs and exec into bytes for stdout and stderr. Does no I/O. */
 struct frames {
@@ -57,8 +57,8 @@ struct frames {
 	size_t error_len;
 };
 typedef void (*frame_fn)(void *arg, int stream, const uint8_t *p, size_t n);
-int frames_feed(struct frames *f, const uint8_t *p, size_t n, frame_fn fn, void *arg,
-                struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int frames_feed(struct frames *f, const uint8_t *p, size_t n, frame_fn fn, void *arg,
+                              struct mesh_err *err);
 
 #define FORMAT_LIST_FLAG { "format", 0, F_STR, NULL, NULL, "'table', 'table TEMPLATE', 'json' or a Go template" }
 #define FORMAT_ITEM_FLAG { "format", 'f', F_STR, NULL, NULL, "'json' or a Go template" }

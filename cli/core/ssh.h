@@ -6,7 +6,7 @@
 #include "base/core/schema.h"
 
 /* Starts ssh, and returns a socket to the daemon on the other machine. */
-int ssh_connect(const char *url, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ssh_connect(const char *url, struct mesh_err *err);
 
 /* Connections to this url get these arguments of ssh too. Call it before threads run. */
 void ssh_set_arguments(const char *url, const struct str_list *args);
@@ -22,4 +22,4 @@ struct ssh_call {
 	char text[512], path[512];
 };
 /* "ssh://[user@]host[:port][/path/of/the/socket]". Pure. */
-int ssh_parse(const char *url, struct ssh_call *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ssh_parse(const char *url, struct ssh_call *out, struct mesh_err *err);

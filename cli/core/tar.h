@@ -9,14 +9,14 @@
 #include "base/text/tar.h"
 
 /* Runs argv with a pipe as its standard input (in) or output. *fd is our end of the pipe. */
-pid_t tar_start(const char *const *argv, bool in, int *fd, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] pid_t tar_start(const char *const *argv, bool in, int *fd, struct mesh_err *err);
 /*
  * Starts an archive that begins with first, which tar_put made, and goes on with files in dir. Each of the names ends
  * with a NUL; a directory comes without its contents. All belongs to root. *fd gives the archive.
  */
-pid_t tar_pack(const struct buf *first, const char *dir, const struct buf *names, int *fd,
-               struct mesh_err *err) MESH_MUST_CHECK;
-int tar_wait(pid_t pid, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] pid_t tar_pack(const struct buf *first, const char *dir, const struct buf *names, int *fd,
+                             struct mesh_err *err);
+[[nodiscard]] int tar_wait(pid_t pid, struct mesh_err *err);
 
 /* Appends a file of root to an archive. tar_zeros ends an archive. Pure. */
 void tar_put(struct buf *archive, const char *name, const void *p, size_t n);

@@ -16,5 +16,5 @@
  * differently are named in warnings.
  */
 typedef int (*env_put_fn)(void *arg, const char *name, const char *value, struct mesh_err *err);
-int env_text_read(struct buf *text, const char *name, env_put_fn put, void *arg, struct str_list *warnings,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int env_text_read(struct buf *text, const char *name, env_put_fn put, void *arg,
+                                struct str_list *warnings, struct mesh_err *err);

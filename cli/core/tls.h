@@ -26,9 +26,9 @@ bool tls_wanted(void);
  * Begins TLS on a connected socket, which it takes. host: the name or address that the daemon's certificate must have.
  * Returns a socket for the plain bytes.
  */
-int tls_connect(int sock, const char *host, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int tls_connect(int sock, const char *host, struct mesh_err *err);
 /* Why the last connection broke off; "" if it did not. */
 const char *tls_reason(void);
 
 /* Makes a key of the curve P-256. pem: "EC PRIVATE KEY", to be wiped; public_key: SubjectPublicKeyInfo. */
-int tls_key_make(struct buf *pem, struct bytes *public_key, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int tls_key_make(struct buf *pem, struct bytes *public_key, struct mesh_err *err);

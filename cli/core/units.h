@@ -14,10 +14,10 @@
 /* Accepts the words of Go's strconv.ParseBool. Returns 1, 0, or -1 for any other text. */
 int parse_bool(const char *text);
 /* "64m", "1.5GiB", "100": powers of 1024. */
-int parse_bytes(const char *text, int64_t *bytes, struct mesh_err *err) MESH_MUST_CHECK;
-int parse_nano_cpus(const char *text, int64_t *nano, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int parse_bytes(const char *text, int64_t *bytes, struct mesh_err *err);
+[[nodiscard]] int parse_nano_cpus(const char *text, int64_t *nano, struct mesh_err *err);
 /* RFC 3339 with up to nine digits of fraction. */
-int parse_time(const char *text, int64_t *ns) MESH_MUST_CHECK;
+[[nodiscard]] int parse_time(const char *text, int64_t *ns);
 
 /* 23.54GiB: powers of 1024, four digits. */
 void format_bytes(double bytes, char *out, size_t cap);

@@ -9,5 +9,4 @@
 #include "cli/core/command.h"
 
 /* argv[0] is the program. logins: the command may use this machine's logins to registries. MESH_E_INVALID. */
-int allowed_command(const struct command *root, int argc, char **argv, bool logins,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int allowed_command(const struct command *root, int argc, char **argv, bool logins, struct mesh_err *err);

@@ -30,8 +30,8 @@ extern const struct server_ops dashboard_routes;
 /* ---- relay.c: requests to the daemon ---- */
 
 /* req->path is without the version. Keeps a few connections. MESH_E_TIMEOUT also for an answer that does not end. */
-int relay_call(const struct dashboard *d, const struct http_request *req, int *status, struct buf *body,
-               struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int relay_call(const struct dashboard *d, const struct http_request *req, int *status, struct buf *body,
+                             struct mesh_err *err);
 /* The header that takes from a request what this session may not do; NULL: none. The caller frees it. */
 char *relay_rights(const struct session *who);
 void relay_request(const struct dashboard *d, const struct session *who, struct request *r, const char *target);
@@ -47,13 +47,13 @@ void run_request(const struct dashboard *d, const struct session *who, struct re
 /* ---- team.c: users of the cluster ---- */
 
 /* Prints a link to the dashboard at url. user "": the caller. On the main thread. */
-int team_link(struct cli *c, const char *url, const char *user, bool read_only, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int team_link(struct cli *c, const char *url, const char *user, bool read_only, struct mesh_err *err);
 /* A new key, and a certificate of the cluster for these names. Both PEM, and the caller's. On the main thread. */
-int team_certificate(struct cli *c, const struct str_list *names, char **cert, char **key,
-                     struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int team_certificate(struct cli *c, const struct str_list *names, char **cert, char **key,
+                                   struct mesh_err *err);
 /* Uses a ticket up, and fills in whose it is. host: the request's. MESH_E_UNAUTHORIZED: it opens nothing. */
-int team_enter(const struct dashboard *d, const char *ticket, const char *host, struct session *who,
-               struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int team_enter(const struct dashboard *d, const char *ticket, const char *host, struct session *who,
+                             struct mesh_err *err);
 /* Ends the sessions of users who were removed, replaced or have expired. */
 void team_review(const struct dashboard *d);
 

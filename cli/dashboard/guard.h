@@ -27,12 +27,12 @@ struct guard_headers {
 /* Splits "name:port", "[::1]:port" or a name alone. port: 0 without one. False: it is none of these. */
 bool guard_split_host(const char *text, char name[256], unsigned *port);
 /* Another name means that a site has pointed its own name at this machine. Any port counts, as ssh -L may change it. */
-int guard_host(const struct guard_site *site, const char *host, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int guard_host(const struct guard_site *site, const char *host, struct mesh_err *err);
 /* Does the request come from the dashboard's own page? needs_origin: browsers send Origin with such a request. */
-int guard_origin(const struct guard_site *site, const struct guard_headers *h, bool needs_origin,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int guard_origin(const struct guard_site *site, const struct guard_headers *h, bool needs_origin,
+                               struct mesh_err *err);
 /* May the page send this to the daemon? target: path and query, still escaped. */
-int guard_route(const char *method, const char *target, bool read_only, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int guard_route(const char *method, const char *target, bool read_only, struct mesh_err *err);
 /* Is this the start of an exec, which a stream sends as POST? */
 bool guard_is_terminal(const char *target);
 /* Copies TOKEN from the subprotocols of a WebSocket, "mesh, token.TOKEN". "" if there is none. */

@@ -25,8 +25,8 @@ struct server_ops {
 	void (*handle)(void *arg, struct request *r);
 };
 /* Takes fd, a listening socket. cert and key: PEM, or NULL without TLS; borrowed like ops and arg. */
-int server_start(int fd, const char *cert, const char *key, const struct server_ops *ops, void *arg,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int server_start(int fd, const char *cert, const char *key, const struct server_ops *ops, void *arg,
+                               struct mesh_err *err);
 
 /* NULL when absent. */
 const char *request_header(const struct request *r, const char *name);

@@ -26,9 +26,9 @@ struct target {
 };
 
 /* Finds the target, and checks that this user may connect to it. Keeps it awake from now on whenever it has clients. */
-int target_open(struct target *t, struct cli *c, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int target_open(struct target *t, struct cli *c, const char *name, struct mesh_err *err);
 /*
  * Returns a socket for the frames of base/net/relay.h; early gets those that have come already. Waits up to 30 s for a
  * task that wakes, starts or is replaced.
  */
-int target_connect(struct target *t, struct remote_port port, struct buf *early, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int target_connect(struct target *t, struct remote_port port, struct buf *early, struct mesh_err *err);

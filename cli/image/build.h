@@ -9,5 +9,5 @@
  * Sends the context, prints the output, and closes the context. build has the keys of a stack file's "build", and
  * "image", "rm", "force_rm", "squash" and "ulimits_list". id, unless NULL, gets the image's id, which the caller frees.
  */
-int build_send(struct cli *c, const json_t *build, struct build_context *x, char **id,
-               struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int build_send(struct cli *c, const json_t *build, struct build_context *x, char **id,
+                             struct mesh_err *err);

@@ -16,9 +16,9 @@ struct build_context {
 };
 
 /* The Dockerfile is text, unless that is NULL; else it is at the path file, in dir or elsewhere. */
-int build_context_open(struct build_context *x, const char *dir, const char *file, const char *text,
-                       struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int build_context_open(struct build_context *x, const char *dir, const char *file, const char *text,
+                                     struct mesh_err *err);
 /* Standard input is an archive, in which the Dockerfile is file ("": the usual one), or it is a Dockerfile alone. */
-int build_context_open_stdin(struct build_context *x, const char *file, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int build_context_open_stdin(struct build_context *x, const char *file, struct mesh_err *err);
 /* For a context that was opened. Returns rc, the result of the build, or else whether the archive was whole. */
-int build_context_close(struct build_context *x, int rc, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int build_context_close(struct build_context *x, int rc, struct mesh_err *err);

@@ -11,7 +11,7 @@
 #include "base/core/schema.h"
 
 /* Appends the patterns in text, which has \n line ends. An exception keeps its "!". name: the file's, for errors. */
-int ignore_parse(const char *text, const char *name, struct str_list *patterns, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ignore_parse(const char *text, const char *name, struct str_list *patterns, struct mesh_err *err);
 /* Is the path left out? The last pattern that matches it, or a directory above it, decides. path: "a/b". */
 bool ignore_matches(const struct str_list *patterns, const char *path);
 /* May an exception bring back something below this directory? */

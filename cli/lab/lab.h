@@ -75,16 +75,16 @@ int lab_node_find(const struct lab *l, const char *name);
 bool lab_name_valid(const char *name);
 /* The driver that the text of --data-plane gives a node: "auto", "ebpf", "nft". NULL: the text is wrong. */
 const char *lab_data_plane(const char *text, int node);
-int lab_load(const char *name, struct lab *l, struct mesh_err *err) MESH_MUST_CHECK;
-int lab_save(const struct lab *l, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lab_load(const char *name, struct lab *l, struct mesh_err *err);
+[[nodiscard]] int lab_save(const struct lab *l, struct mesh_err *err);
 /* The names of all labs. */
 void lab_names(struct str_list *out);
 /* Adds the labs of which only the disk has something, as after a reboot. */
 void lab_names_on_disk(struct str_list *out);
 /* Taken while a lab is created or removed, so that two never choose the same subnet. Released when the fd closes. */
-int lab_lock(struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lab_lock(struct mesh_err *err);
 /* Finds a third octet that no lab and no route of the host uses. */
-int lab_choose_index(struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lab_choose_index(struct mesh_err *err);
 
 /* topology.c. The plans append commands for "ip -batch" in that namespace; node 0 is the client. */
 bool lab_has_router(const struct lab *l, int node);
@@ -96,19 +96,19 @@ void lab_plan_host(const struct lab *l, int node, struct buf *b);
 void lab_plan_translation(const struct lab *l, int node, struct buf *b);
 
 /* Chooses the subnet, saves the lab, and creates namespaces, switch, links, addresses and bpffs. Needs lab_lock. */
-int lab_net_up(struct lab *l, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lab_net_up(struct lab *l, struct mesh_err *err);
 /* Connects one more node to a flat lab. */
-int lab_net_add(const struct lab *l, int node, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lab_net_add(const struct lab *l, int node, struct mesh_err *err);
 /* "ip netns add" leaves a mount at /run/netns. If a lab caused it, it is removed with the last lab. */
 void lab_netns_dir_note(void);
 void lab_netns_dir_restore(void);
-int lab_link_set(const struct lab *l, int node, bool up, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lab_link_set(const struct lab *l, int node, bool up, struct mesh_err *err);
 /* 1 up, 0 down, -1 unknown. */
 int lab_link_get(const struct lab *l, int node);
 /* The same, by a socket of the switch's namespace. */
 int lab_port_state(int sock, int node);
 /* Moves this process into a network namespace, numbered as for lab_netns. */
-int lab_enter_netns(const struct lab *l, int node, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lab_enter_netns(const struct lab *l, int node, struct mesh_err *err);
 
 /* A process that ends with the lab. open runs in it, and must leave it in one of the lab's namespaces. */
 struct lab_server {
@@ -117,37 +117,37 @@ struct lab_server {
 	void (*serve)(const struct lab *l, const int *fds);
 };
 /* Returns when open has, with its error. */
-int lab_server_start(const struct lab *l, const struct lab_server *s, struct mesh_err *err) MESH_MUST_CHECK;
-int lab_vpn_start(const struct lab *l, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lab_server_start(const struct lab *l, const struct lab_server *s, struct mesh_err *err);
+[[nodiscard]] int lab_vpn_start(const struct lab *l, struct mesh_err *err);
 
 /* The daemon of a node. lab_daemon_pid returns -1 when it does not run. */
 pid_t lab_daemon_pid(const struct lab *l, int node);
-int lab_daemon_start(const struct lab *l, int node, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lab_daemon_start(const struct lab *l, int node, struct mesh_err *err);
 /* Sends SIGTERM and waits, then SIGKILL. hard: SIGKILL at once. */
-int lab_daemon_stop(const struct lab *l, int node, bool hard, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lab_daemon_stop(const struct lab *l, int node, bool hard, struct mesh_err *err);
 /* Waits until the API socket answers. If the daemon ends, the error has the end of its log. */
-int lab_daemon_wait(const struct lab *l, int node, int timeout_ms, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lab_daemon_wait(const struct lab *l, int node, int timeout_ms, struct mesh_err *err);
 /* Moves this process into a node's network namespace (0 = client) and gives it private mounts. */
-int lab_enter(const struct lab *l, int node, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lab_enter(const struct lab *l, int node, struct mesh_err *err);
 
 /* resolver.c: the lab's own DNS server. Names of a lab are not sent to other servers. */
 void lab_resolver_address(const struct lab *l, char *out);
 /* Call after lab_net_up. Starts a process that ends with the lab. */
-int lab_resolver_start(const struct lab *l, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lab_resolver_start(const struct lab *l, struct mesh_err *err);
 /* -1: the lab has none. The pid may belong to another process by now. */
 pid_t lab_resolver_pid(const struct lab *l);
-int lab_resolver_files(const struct lab *l, struct mesh_err *err) MESH_MUST_CHECK;
-int lab_resolver_mount(const struct lab *l, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lab_resolver_files(const struct lab *l, struct mesh_err *err);
+[[nodiscard]] int lab_resolver_mount(const struct lab *l, struct mesh_err *err);
 /* Turns a question of n bytes into its answer, which may be 28 bytes longer. Returns its length; 0: no answer. Pure. */
 size_t lab_resolver_answer(const struct lab *l, uint8_t *m, size_t n);
 
 /* Removes everything of a lab, in whatever state it is. */
-int lab_sweep(const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lab_sweep(const char *name, struct mesh_err *err);
 /* The same before a lab is made: the directory that lab_lock has locked stays. */
-int lab_sweep_remains(const struct lab *l, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lab_sweep_remains(const struct lab *l, struct mesh_err *err);
 /* The same for one node, whose daemon is killed. */
-int lab_sweep_node(const struct lab *l, int node, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lab_sweep_node(const struct lab *l, int node, struct mesh_err *err);
 
 /* Runs a program with text as its input (may be NULL). Its output becomes the error's text. */
-int lab_run(const char *const *argv, const char *text, struct mesh_err *err) MESH_MUST_CHECK;
-int lab_mkdirs(const char *path, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lab_run(const char *const *argv, const char *text, struct mesh_err *err);
+[[nodiscard]] int lab_mkdirs(const char *path, struct mesh_err *err);

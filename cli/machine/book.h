@@ -13,11 +13,11 @@
 #include "cli/machine/remote.h"
 
 /* All machines, as an array; empty without a file. */
-int book_read(json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int book_read(json_t **out, struct mesh_err *err);
 /* Adds a machine, in the place of the one with its node or target. */
-int book_put(const json_t *machine, struct mesh_err *err) MESH_MUST_CHECK;
-int book_forget(const char *node, struct mesh_err *err) MESH_MUST_CHECK;
-int book_remove(const json_t *machine, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int book_put(const json_t *machine, struct mesh_err *err);
+[[nodiscard]] int book_forget(const char *node, struct mesh_err *err);
+[[nodiscard]] int book_remove(const json_t *machine, struct mesh_err *err);
 /* A file beside the book. The caller frees the path. */
 char *book_path(const char *name);
 /* The machine that a user means: by name, node, id, target or host. NULL when there is none, or more than one. Borrowed. */

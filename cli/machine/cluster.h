@@ -21,21 +21,21 @@ struct cluster {
 	bool idle_here;       /* this machine's daemon answers, and is in no cluster */
 };
 /* May answer without a cluster: then c is NULL. Without with_labs, the daemons and machines of labs do not count. */
-int cluster_find(struct cli *c, bool with_labs, struct cluster *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int cluster_find(struct cli *c, bool with_labs, struct cluster *out, struct mesh_err *err);
 /* The same with labs. It fails if there is no cluster and this machine's daemon could begin one. */
-int cluster_open(struct cli *c, struct cluster *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int cluster_open(struct cli *c, struct cluster *out, struct mesh_err *err);
 /* Asks this machine's daemon from now on, over the connection of r. It must be a manager. */
-int cluster_through(const struct remote *r, struct cluster *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int cluster_through(const struct remote *r, struct cluster *out, struct mesh_err *err);
 /* Asks the first manager of the cluster with this id that the book has and that answers. */
-int cluster_through_book(struct cluster *cl, const char *id, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int cluster_through_book(struct cluster *cl, const char *id, struct mesh_err *err);
 /* Is this the socket of a lab's node? host: as -H takes it. */
 bool host_is_lab(const char *host);
 /* Has the user named a daemon, by a flag, a variable or a context? */
 bool cluster_is_chosen(const struct cli *c);
-int cluster_refresh(struct cluster *cl, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int cluster_refresh(struct cluster *cl, struct mesh_err *err);
 /* Adds labels, as KEY=VALUE, to a node. */
-int cluster_label(struct cluster *cl, const char *id, const struct str_list *labels,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int cluster_label(struct cluster *cl, const char *id, const struct str_list *labels,
+                                struct mesh_err *err);
 void cluster_close(struct cluster *cl);
 const json_t *cluster_node(const struct cluster *cl, const char *id); /* borrowed; NULL: none */
 size_t cluster_managers(const struct cluster *cl);

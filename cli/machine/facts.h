@@ -17,7 +17,7 @@
  * {"host":"n1","kernel":"6.1.0",...}. The facts that may come several times are always arrays: port, route, reach,
  * source.
  */
-int facts_parse(const char *text, size_t n, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int facts_parse(const char *text, size_t n, json_t **out, struct mesh_err *err);
 /* When the machine's clock was read first and last; 0 when it did not say. */
 int64_t facts_time(const json_t *facts, const char *name);
 /* Copies word k (from 0) of a fact to out and returns it; "" when there are fewer. */
@@ -47,12 +47,12 @@ bool facts_assess_networks(const json_t *facts, const json_t *networks, json_t *
  * driver: what a node says of its data plane. Fails if it has none, or has nft because the verifier refuses our programs.
  * A kernel without eBPF is no failure.
  */
-int facts_assess_driver(const json_t *node, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int facts_assess_driver(const json_t *node, struct mesh_err *err);
 /*
  * Fails if a machine with this release could not work with another node, which runs a version before 0.5.0.
  * nodes: the answer of /nodes, or NULL. own: the id of the machine's node, or "".
  */
-int facts_assess_peers(const json_t *nodes, const char *own, const char *release, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int facts_assess_peers(const json_t *nodes, const char *own, const char *release, struct mesh_err *err);
 
 enum work {
 	WORK_INSTALL = 1,

@@ -69,8 +69,8 @@ void machine_progress(void *machine, const char *line);
 void machine_print_findings(const struct machine *m);
 
 /* Steps, for fleet_each. */
-int machine_greet(struct machine *m, struct mesh_err *err) MESH_MUST_CHECK;
-int machine_check(struct machine *m, struct mesh_err *err) MESH_MUST_CHECK;
-int machine_install(struct machine *m, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int machine_greet(struct machine *m, struct mesh_err *err);
+[[nodiscard]] int machine_check(struct machine *m, struct mesh_err *err);
+[[nodiscard]] int machine_install(struct machine *m, struct mesh_err *err);
 /* Waits until the node's daemon has chosen its driver; then facts_assess_driver decides. */
-int machine_await_driver(struct machine *m, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int machine_await_driver(struct machine *m, struct mesh_err *err);

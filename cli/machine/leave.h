@@ -16,11 +16,11 @@ struct removal {
 };
 
 /* Begins a drain, and waits for the volumes that can move. Tasks whose data cannot leave go on. */
-int leave_move_data(struct removal *r, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int leave_move_data(struct removal *r, struct mesh_err *err);
 /* Moves its tasks and their volumes away. If the cluster is asked through this machine, another manager takes over. */
-int leave_drain(struct removal *r, struct mesh_err *err) MESH_MUST_CHECK;
-int leave_demote(struct removal *r, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int leave_drain(struct removal *r, struct mesh_err *err);
+[[nodiscard]] int leave_demote(struct removal *r, struct mesh_err *err);
 /* Tells the machine's daemon. */
-int leave_cluster(struct removal *r, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int leave_cluster(struct removal *r, struct mesh_err *err);
 /* All steps for a machine that was added, after machine_check. */
-int leave_and_uninstall(struct removal *r, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int leave_and_uninstall(struct removal *r, struct mesh_err *err);

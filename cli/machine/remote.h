@@ -23,7 +23,7 @@ struct remote {
 };
 
 /* Reads "[ssh://][user@]host[:port]". Pure. */
-int remote_parse(const char *text, struct remote *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int remote_parse(const char *text, struct remote *out, struct mesh_err *err);
 /* The target as URLs and scp have it: "root@[fd00::1]". The caller frees it. */
 char *remote_place(const struct remote *r);
 /* What -H takes for a target. The caller frees it. */
@@ -42,15 +42,15 @@ struct remote_run {
 	size_t out_max;                /* bytes of that; 0: 1 MiB */
 };
 /* If ssh has a question, about the machine's key or for a password, the user gets it; one machine after the other. */
-int remote_run(struct remote *r, struct remote_run *run, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int remote_run(struct remote *r, struct remote_run *run, struct mesh_err *err);
 /* Opens the shared connection. */
-int remote_greet(struct remote *r, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int remote_greet(struct remote *r, struct mesh_err *err);
 /* Returns a socket to the input and output of command, which runs as root there. It must not have single quotes. */
-int remote_dial(const struct remote *r, const char *command, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int remote_dial(const struct remote *r, const char *command, struct mesh_err *err);
 /* Lets c ask the machine's own daemon. Free it with remote_api_fini, before r. */
-int remote_api(struct remote *r, struct cli *c, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int remote_api(struct remote *r, struct cli *c, struct mesh_err *err);
 void remote_api_fini(struct cli *c);
 /* Tells its daemon to leave the cluster. is_worker: the leader shows it as one. */
-int remote_leave(struct remote *r, bool forced, bool is_worker, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int remote_leave(struct remote *r, bool forced, bool is_worker, struct mesh_err *err);
 /* The first arguments of ssh and scp, up to where the target belongs; the caller frees the list. */
 void remote_options(const struct remote *r, struct str_list *out);

@@ -12,4 +12,4 @@
  * that the rows lack. since: the wall time at which the window begins. The caller owns the result.
  */
 json_t *refusal_rows(const json_t *answer, int64_t since, struct buf *notes);
-int refusals_print(struct cli *c, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int refusals_print(struct cli *c, struct mesh_err *err);

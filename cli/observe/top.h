@@ -16,7 +16,7 @@ json_t *top_rows(const json_t *before, const json_t *after, bool services_only);
 json_t *top_name_rows(const json_t *before, const json_t *after);
 /* Adds a row ("Kind": "autoscale") for each autoscaled service of /services?status=true, with what its tasks have to do. */
 void top_add_scaled(json_t *rows, const json_t *services, const json_t *stats);
-int top_traffic(struct cli *c, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int top_traffic(struct cli *c, struct mesh_err *err);
 
 #define TOP_FLAG_COUNT 5
 extern const struct flag top_flags[TOP_FLAG_COUNT];

@@ -9,6 +9,6 @@
 extern const struct command service_history_command;
 
 /* Returns to the spec with this number in the history. */
-int service_rollback_to(struct cli *c, const char *name, int64_t number, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int service_rollback_to(struct cli *c, const char *name, int64_t number, struct mesh_err *err);
 /* "Image: web:1 -> web:2", on one line. The caller frees it. */
 char *change_text(const json_t *change);

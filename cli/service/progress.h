@@ -11,11 +11,11 @@
  * prints what "meshctl why" finds. After Ctrl-C the update goes on in the background.
  * running is from delivery_note_running, or NULL. If no other task runs, the monitor time is not waited out.
  */
-int progress_service(struct cli *c, const char *name, const json_t *running, bool quiet,
-                     struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int progress_service(struct cli *c, const char *name, const json_t *running, bool quiet,
+                                   struct mesh_err *err);
 /* The same after a new spec was sent: an update that is rolled back is an error, too. before: the service as it was. */
-int progress_update(struct cli *c, const char *name, const json_t *before, const json_t *running, bool quiet,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int progress_update(struct cli *c, const char *name, const json_t *before, const json_t *running,
+                                  bool quiet, struct mesh_err *err);
 
 struct stack_watch {
 	const char *stack;
@@ -24,7 +24,7 @@ struct stack_watch {
 	const json_t *before;       /* all services of the stack, as they were */
 };
 /* The same for services of a stack, one after the other. It also fails when the leader gives one of them up. */
-int progress_stack(struct cli *c, const struct stack_watch *s, bool quiet, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int progress_stack(struct cli *c, const struct stack_watch *s, bool quiet, struct mesh_err *err);
 /* Replaces *release by its present state, and waits for a leader if there is none. number 0: the newest. */
-int progress_release(struct cli *c, const char *stack, int64_t number, json_t **release,
-                     struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int progress_release(struct cli *c, const char *stack, int64_t number, json_t **release,
+                                   struct mesh_err *err);

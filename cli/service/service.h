@@ -19,21 +19,21 @@ bool service_has_split(const json_t *service);
 void service_split_print(struct cli *c, const json_t *service);
 
 /* Turns the flags of "service create" into a ServiceSpec that has names where the API wants ids. Pure. */
-int service_spec_create(struct cli *c, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int service_spec_create(struct cli *c, json_t **out, struct mesh_err *err);
 /* Applies the flags of "service update" to a spec from the daemon. Asks the daemon for the ids of new names. */
-int service_spec_update(struct cli *c, json_t *spec, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int service_spec_update(struct cli *c, json_t *spec, struct mesh_err *err);
 /* Replaces the names of networks, secrets and configs by ids from the daemon. */
-int service_references(struct cli *c, json_t *spec, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int service_references(struct cli *c, json_t *spec, struct mesh_err *err);
 /* *headers: "X-Registry-Auth: …\r\n" with --with-registry-auth, else NULL. */
-int service_credentials(struct cli *c, const char *image, char **headers, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int service_credentials(struct cli *c, const char *image, char **headers, struct mesh_err *err);
 /* Adds the image's digest to its name; false when neither the registry nor the daemon knows it. */
 bool service_pin_image(struct cli *c, json_t *spec, const char *headers);
 /* The same, with the reason of a failure. */
 bool service_resolve_image(struct cli *c, json_t *spec, const char *headers, struct mesh_err *why);
 /* Adds ":latest" to an image without a tag; returns true. */
 bool service_tag_image(json_t *spec);
-int service_rollback(struct cli *c, const char *name, const char *query, bool detach, bool quiet,
-                     struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int service_rollback(struct cli *c, const char *name, const char *query, bool detach, bool quiet,
+                                   struct mesh_err *err);
 /* The task that is named by its id, as web.2, or as "service logs" names it; NULL if there is none. */
 json_t *service_task_named(struct cli *c, const char *name);
-int service_restart_task(struct cli *c, const char *name, const json_t *task, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int service_restart_task(struct cli *c, const char *name, const json_t *task, struct mesh_err *err);

@@ -7,4 +7,4 @@
 /* Returns a line such as "\nDid you mean shop_db?", or "". The caller frees it. */
 char *service_suggestion(struct cli *c, const char *name);
 /* Returns rc. If that is MESH_E_NOT_FOUND, adds the suggestion to err. */
-int service_suggest(struct cli *c, const char *name, int rc, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int service_suggest(struct cli *c, const char *name, int rc, struct mesh_err *err);

@@ -62,18 +62,18 @@ struct stack_files {
 };
 
 /* Loads what the flags name from this machine. raw: leaves variables as they are. */
-int stack_files_load(struct cli *c, struct stack_files *in, bool raw, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int stack_files_load(struct cli *c, struct stack_files *in, bool raw, struct mesh_err *err);
 /*
  * Loads by the callbacks of from alone. from->read gets the names as they are, and all other paths absolute.
  * from->workdir is the folder of the first file. What from points to must live as long as in.
  */
-int stack_files_read(struct stack_files *in, const struct stack_names *names, const struct compose_opts *from,
-                     struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int stack_files_read(struct stack_files *in, const struct stack_names *names,
+                                   const struct compose_opts *from, struct mesh_err *err);
 /* Loads from a record alone, and makes a new one. A secret whose contents it lacks gets "keep" in the plan. */
-int stack_files_replay(struct stack_files *in, const json_t *source, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int stack_files_replay(struct stack_files *in, const json_t *source, struct mesh_err *err);
 /* compose_plan for a deploy: it may ask the daemon for the services that the stack has now. */
-int stack_files_plan(struct cli *c, struct stack_files *in, const char *stack, json_t **plan,
-                     struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int stack_files_plan(struct cli *c, struct stack_files *in, const char *stack, json_t **plan,
+                                   struct mesh_err *err);
 void stack_files_fini(struct stack_files *in);
 /* Prints each warning once, to standard error. */
 void stack_print_warnings(struct compose *compose);

@@ -20,9 +20,8 @@ struct kept {
 	char *version;   /* changes with the stack */
 };
 
-int kept_fetch(struct cli *c, const char *stack, int64_t release, struct kept *out,
-               struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int kept_fetch(struct cli *c, const char *stack, int64_t release, struct kept *out, struct mesh_err *err);
 void kept_fini(struct kept *k);
 /* The plan of its files. */
-int kept_plan(struct cli *c, const char *stack, const struct kept *k, json_t **plan,
-              struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int kept_plan(struct cli *c, const char *stack, const struct kept *k, json_t **plan,
+                            struct mesh_err *err);

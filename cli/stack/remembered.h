@@ -13,7 +13,7 @@ struct remembered {
 };
 
 /* Prints a note for each flag that it takes from the release. */
-int remembered_fetch(struct cli *c, const char *stack, struct remembered *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int remembered_fetch(struct cli *c, const char *stack, struct remembered *out, struct mesh_err *err);
 void remembered_fini(struct remembered *r);
 /* Adds the env files to the record of a release (source.h). */
 void remembered_record(const struct remembered *r, json_t *source);

@@ -12,4 +12,4 @@ extern const struct command stack_deploy_command, stack_history_command, stack_r
  * With --build, builds the images of the plan's services that have a section build. Without it, warns about these
  * sections, and refuses services that have no image else.
  */
-int stack_build(struct cli *c, json_t *plan, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int stack_build(struct cli *c, json_t *plan, struct mesh_err *err);

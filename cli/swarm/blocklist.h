@@ -8,4 +8,4 @@
 #define BLOCKLIST_MAX (4 * BANS_MAX)
 
 /* Appends the bans of a list. MESH_E_INVALID names the first line that is not understood whole; MESH_E_EXHAUSTED. */
-int blocklist_parse(const char *text, size_t n, struct ban_list *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int blocklist_parse(const char *text, size_t n, struct ban_list *out, struct mesh_err *err);

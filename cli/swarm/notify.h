@@ -7,4 +7,4 @@
 extern const struct command sub_swarm_notify;
 
 /* Sends --notify and --notify-alive, if one of them is given. */
-int notify_configure(struct cli *c, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int notify_configure(struct cli *c, struct mesh_err *err);

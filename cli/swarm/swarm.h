@@ -9,4 +9,4 @@
 extern const struct command swarm_ca;
 
 /* Sends the spec in swarm, an answer of GET /swarm, as an update. rotate: "worker", "manager", "key" or "". */
-int swarm_update(struct cli *c, json_t *swarm, const char *rotate, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int swarm_update(struct cli *c, json_t *swarm, const char *rotate, struct mesh_err *err);

@@ -29,5 +29,4 @@ struct traefik_rule {
 	size_t n;
 };
 
-int traefik_rule_parse(struct arena *a, const char *text, struct traefik_rule *out,
-                       struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int traefik_rule_parse(struct arena *a, const char *text, struct traefik_rule *out, struct mesh_err *err);

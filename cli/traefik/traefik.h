@@ -21,5 +21,5 @@ struct traefik_input {
 };
 
 /* Adds a sentence to lost for each route that is left out, and to notes for all else that the user should know. */
-int traefik_convert(const struct traefik_input *in, struct str_list *lost, struct str_list *notes,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int traefik_convert(const struct traefik_input *in, struct str_list *lost, struct str_list *notes,
+                                  struct mesh_err *err);

@@ -10,6 +10,6 @@ extern const struct command sub_volume_backup, sub_volume_restore;
 extern const struct command sub_volume_move, sub_volume_moves;
 
 /* volume prune --old */
-int volume_prune_old(struct cli *c, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int volume_prune_old(struct cli *c, struct mesh_err *err);
 /* Names the volumes whose tasks this node has frozen, on standard error. */
 void volume_warn_of_frozen(struct cli *c);

@@ -7,6 +7,6 @@
 #include "cli/core/api.h"
 
 /* ref: the node, escaped for a URL. stops: tasks stop if their data cannot leave. Returns the number of its items. */
-int drain_print_plan(struct cli *c, const char *ref, bool stops, FILE *to, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int drain_print_plan(struct cli *c, const char *ref, bool stops, FILE *to, struct mesh_err *err);
 /* Changes a node's spec so that a drain stops such tasks, or so that it does not. */
 void drain_set_stops(json_t *spec, bool stops);

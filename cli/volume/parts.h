@@ -32,7 +32,7 @@ char *part_url(const struct part *p, const char *verb, const char *query);
 /* The result is valid until the next part is added. */
 struct part *parts_add(struct parts *l, const char *volume, const char *node, const char *folder);
 /* Adds the volume for each of an archive's top folders. */
-int parts_of_folders(const json_t *folders, struct parts *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int parts_of_folders(const json_t *folders, struct parts *out, struct mesh_err *err);
 /* Chooses their nodes for a restore. node: the user's choice, or "". */
 void parts_place(struct cli *c, struct parts *l, const char *node);
 /* Closes their connections, which ends their backups. */

@@ -11,8 +11,7 @@ struct snapshot_options {
 	int64_t settled_s;
 };
 
-int snapshot_one(struct cli *c, struct part *p, const struct snapshot_options *how,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int snapshot_one(struct cli *c, struct part *p, const struct snapshot_options *how, struct mesh_err *err);
 /* Takes the parts that have not failed at one moment. After an error, the part that has caused it has failed. */
-int snapshot_together(struct cli *c, struct parts *parts, const struct snapshot_options *how, int64_t *frozen_ms,
-                      struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int snapshot_together(struct cli *c, struct parts *parts, const struct snapshot_options *how,
+                                    int64_t *frozen_ms, struct mesh_err *err);

@@ -8,8 +8,8 @@
  * Adds the copies that can be saved, and names each other mount with files on standard error. *unreachable counts the copies
  * with data that belong in the backup, and whose node or disk is away.
  */
-int parts_of_stack(struct cli *c, const char *stack, struct parts *out, size_t *unreachable,
-                   struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int parts_of_stack(struct cli *c, const char *stack, struct parts *out, size_t *unreachable,
+                                 struct mesh_err *err);
 
 struct left_out {
 	struct str_list warnings; /* about mounts that no backup has */
@@ -22,7 +22,7 @@ struct left_out {
 	struct str_list unsaved; /* "SERVICE PATH" for each of those that has files */
 };
 /* The same for all services, and for the volumes that no service uses. It passes over those whose mounts have PARTS_LABEL. */
-int parts_of_cluster(struct cli *c, struct parts *out, struct left_out *left, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int parts_of_cluster(struct cli *c, struct parts *out, struct left_out *left, struct mesh_err *err);
 #define PARTS_LABEL "mesh.backup"
 /* Does PARTS_LABEL among these labels of a volume leave it out? */
 bool parts_label_excludes(const json_t *labels);

@@ -89,8 +89,8 @@ struct agent_ops {
 	void (*plugins_changed)(void *arg);
 };
 
-int agent_open(uv_loop_t *loop, const struct agent_config *c, const struct agent_ops *ops, void *arg,
-               struct agent **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int agent_open(uv_loop_t *loop, const struct agent_config *c, const struct agent_ops *ops, void *arg,
+                             struct agent **out, struct mesh_err *err);
 /* Containers keep running. Frees a, then calls cb. */
 void agent_close(struct agent *a, void (*cb)(void *arg), void *arg);
 /*

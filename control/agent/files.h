@@ -27,9 +27,9 @@ struct agent_files_ops {
 	void (*on_end)(void *arg, int code, const struct mesh_err *err);
 };
 /* Calls no callback before it returns. */
-int agent_files_open(struct agent *a, const char *container, const struct agent_files_spec *spec,
-                     const struct agent_files_ops *ops, void *arg, struct agent_files **out,
-                     struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int agent_files_open(struct agent *a, const char *container, const struct agent_files_spec *spec,
+                                   const struct agent_files_ops *ops, void *arg, struct agent_files **out,
+                                   struct mesh_err *err);
 /* The archive; n = 0 ends it. false: the bytes are taken, but wait for on_drain before the next. */
 bool agent_files_write(struct agent_files *f, const void *p, size_t n);
 void agent_files_resume(struct agent_files *f);
@@ -37,8 +37,8 @@ void agent_files_resume(struct agent_files *f);
 void agent_files_close(struct agent_files *f);
 
 /* An archive of images (docker save), in the same way. */
-int agent_images_open(struct agent *a, const struct str_list *refs, const struct agent_files_ops *ops, void *arg,
-                      struct agent_files **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int agent_images_open(struct agent *a, const struct str_list *refs, const struct agent_files_ops *ops,
+                                    void *arg, struct agent_files **out, struct mesh_err *err);
 /* An archive of one image for another node (images_share_args). */
-int agent_image_share(struct agent *a, const struct images_share *want, const struct agent_files_ops *ops, void *arg,
-                      struct agent_files **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int agent_image_share(struct agent *a, const struct images_share *want, const struct agent_files_ops *ops,
+                                    void *arg, struct agent_files **out, struct mesh_err *err);

@@ -28,7 +28,7 @@ struct proc_stats {
 	size_t n_disks;
 };
 /* -ENOENT when the process has ended. */
-int proc_stats_read(int pid, struct proc_stats *out) MESH_MUST_CHECK;
+[[nodiscard]] int proc_stats_read(int pid, struct proc_stats *out);
 /* The lines "key value" of memory.stat of the process's cgroup; "" when there are none. */
 const char *proc_memory_stat(int pid, char *out, size_t n);
 /* Of a task, since its start. */
@@ -41,7 +41,7 @@ struct proc_load {
 	uint64_t resets;              /* TCP resets that it has sent */
 };
 int proc_connections_read(int pid, struct proc_load *out); /* only the counts of TCP */
-int proc_load_read(int pid, struct proc_load *out) MESH_MUST_CHECK;
+[[nodiscard]] int proc_load_read(int pid, struct proc_load *out);
 /* Packets of handshakes that its listening sockets have dropped so far, mostly because their queue was full. */
 uint64_t proc_listen_drops(int pid);
 /* What the limits of a task's cgroup have done since its start. All is 0 where the kernel does not tell. */

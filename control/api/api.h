@@ -17,5 +17,5 @@
 #include "control/api/http/server.h"
 
 /* -EADDRINUSE when another daemon answers on the socket. */
-int api_open(uv_loop_t *loop, const struct api_socket *at, const struct api_ops *ops, void *arg, struct api **out,
-             struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int api_open(uv_loop_t *loop, const struct api_socket *at, const struct api_ops *ops, void *arg,
+                           struct api **out, struct mesh_err *err);

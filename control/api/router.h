@@ -5,7 +5,7 @@
 #include "control/api/http/http.h"
 
 /* Splits "/v1.41/services/x" into version and path; *minor 0 without one. MESH_E_INVALID "client version ...". */
-int api_path_split(const char *url, int *minor, const char **path, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int api_path_split(const char *url, int *minor, const char **path, struct mesh_err *err);
 /*
  * The route for a method and path. arg: copies of its arguments, freed by the caller. *known: the path exists, perhaps
  * with another method.

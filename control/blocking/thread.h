@@ -9,6 +9,6 @@
 #include "base/core/err.h"
 
 /* For a caller without a loop. Nothing waits for fn. */
-int work_thread_detach(void *(*fn)(void *), void *arg) MESH_MUST_CHECK;
+[[nodiscard]] int work_thread_detach(void *(*fn)(void *), void *arg);
 /* For a short fn that changes its thread's namespaces. Blocks until the thread has ended. */
-int work_thread_call(void *(*fn)(void *), void *arg, void **result) MESH_MUST_CHECK;
+[[nodiscard]] int work_thread_call(void *(*fn)(void *), void *arg, void **result);

@@ -31,5 +31,5 @@ struct credentials { /* NULL: none */
 	char *token; /* identity token; it is exchanged for an access token */
 };
 /* Reads the only entry of an authfile as image_auth_file writes it. */
-int credentials_read(const char *json, size_t n, struct credentials *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int credentials_read(const char *json, size_t n, struct credentials *out, struct mesh_err *err);
 void credentials_wipe(struct credentials *c);

@@ -24,12 +24,12 @@ struct image_config { /* what meshd reads from an image's configuration */
 };
 
 /* out must be zeroed. The caller clears it with image_config_clear, also after an error. */
-int image_config_parse(const char *json, size_t n, struct image_config *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int image_config_parse(const char *json, size_t n, struct image_config *out, struct mesh_err *err);
 /*
  * The same for the file of a stored image. Values of a wrong type are left out, because an earlier release may have
  * accepted them. Such a User is taken as its JSON text: a number is that user, and anything else names none.
  */
-int image_config_load(const char *path, struct image_config *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int image_config_load(const char *path, struct image_config *out, struct mesh_err *err);
 /* The JSON of a stored image's configuration, with its keys in their usual spelling. NULL: it cannot be read. */
 json_t *image_config_tree(const char *path);
 void image_config_clear(struct image_config *c);
@@ -47,7 +47,7 @@ char *image_auth_host(const char *address);
  * Converts X-Registry-Auth (base64 JSON with username and password, or an identitytoken; NULL for none) to an authfile
  * for one registry. Credentials whose serveraddress is another registry are left out. The caller wipes and frees *out.
  */
-int image_auth_file(const char *host, const char *header, char **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int image_auth_file(const char *host, const char *header, char **out, struct mesh_err *err);
 
 /*
  * Returns the credentials for the registry of an image, as X-Registry-Auth, from X-Registry-Config (base64 JSON with those of several

@@ -21,8 +21,7 @@ void image_parts_clear(struct image_parts *p);
 void image_parts_list_clear(struct image_parts_list *l);
 
 /* Reads manifest.json of a docker archive. out must be zeroed; the caller clears it, also after an error. */
-int image_manifest_docker(const char *json, size_t n, struct image_parts_list *out,
-                          struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int image_manifest_docker(const char *json, size_t n, struct image_parts_list *out, struct mesh_err *err);
 
 /* An entry of an OCI index: a manifest, or another index. */
 struct image_pointer {
@@ -34,7 +33,7 @@ struct image_index {
 	struct image_pointer *v;
 	size_t n;
 };
-int image_index_read(const char *json, size_t n, struct image_index *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int image_index_read(const char *json, size_t n, struct image_index *out, struct mesh_err *err);
 void image_index_clear(struct image_index *x);
 /*
  * Returns the entry that suits the platform want best (image_platform_rank). NULL: none does, and err lists the platforms
@@ -46,9 +45,9 @@ const struct image_pointer *image_index_pick(const struct image_index *x, const 
  * Tells an index from a manifest, whatever type they are called. MESH_E_INVALID: json is neither, or a manifest of
  * docker's schema 1.
  */
-int image_document_read(const char *json, size_t n, bool *index, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int image_document_read(const char *json, size_t n, bool *index, struct mesh_err *err);
 
 /* Reads an OCI manifest, which describes one image. out must be zeroed; the caller clears it, also after an error. */
-int image_manifest_oci(const char *json, size_t n, struct image_parts *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int image_manifest_oci(const char *json, size_t n, struct image_parts *out, struct mesh_err *err);
 /* The JSON of a manifest or an index, with its keys in their usual spelling. NULL: it is no JSON. */
 struct json_t *image_document_tree(const char *json, size_t n);

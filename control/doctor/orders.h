@@ -37,7 +37,7 @@ struct doctor_order {
 };
 void doctor_order_format(const struct doctor_order *o, struct buf *out);
 /* out borrows from text. MESH_E_INVALID. */
-int doctor_order_parse(const char *text, struct doctor_order *out) MESH_MUST_CHECK;
+[[nodiscard]] int doctor_order_parse(const char *text, struct doctor_order *out);
 
 enum doctor_end : int {
 	DOCTOR_UNTRIED, /* also when the task has ended */

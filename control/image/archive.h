@@ -22,9 +22,9 @@ struct archive_place { /* the part of a file that has a member's data */
 };
 
 /* list: the output of "mesh-layer list" (helpers/layer/layer.h). */
-int archive_read_list(struct archive *b, const char *list, size_t n, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int archive_read_list(struct archive *b, const char *list, size_t n, struct mesh_err *err);
 void archive_clear(struct archive *b);
 bool archive_find(const struct archive *b, const char *name,
                   struct archive_place *out); /* the caller frees out->path */
 /* Appends the data of a member to out. MESH_E_INVALID: not found, or larger than 4 MiB. */
-int archive_read(const struct archive *b, const char *name, struct buf *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int archive_read(const struct archive *b, const char *name, struct buf *out, struct mesh_err *err);

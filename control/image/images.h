@@ -51,8 +51,8 @@ struct image {
 const char *image_rootfs(const struct image *i, struct mesh_err *err);
 
 /* shim: path of the program mesh-shim, which unpacks layers. */
-int images_open(uv_loop_t *loop, const char *dir, const char *shim, struct images **out,
-                struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int images_open(uv_loop_t *loop, const char *dir, const char *shim, struct images **out,
+                              struct mesh_err *err);
 /*
  * Kills the children of all jobs. Pulls, loads and other requests fail with MESH_E_CLOSED, and no new one
  * starts. images_close does this too.
@@ -190,8 +190,8 @@ void images_push(struct images *im, const char *ref, const char *auth, images_pr
  * Appends to args the command "mesh-layer save" (helpers/layer/layer.h) that writes the images refs as a docker archive. to: a
  * file, or "-" for standard output.
  */
-int images_save_args(struct images *im, const struct str_list *refs, const char *to, struct str_list *args,
-                     struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int images_save_args(struct images *im, const struct str_list *refs, const char *to,
+                                   struct str_list *args, struct mesh_err *err);
 
 /* ---- images of other nodes ---- */
 
@@ -235,8 +235,8 @@ struct images_share {
  * As images_save_args to standard output, but without names and without the layers in have. All nodes give the same
  * bytes, before they are compressed.
  */
-int images_share_args(struct images *im, const struct images_share *want, struct str_list *args,
-                      struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int images_share_args(struct images *im, const struct images_share *want, struct str_list *args,
+                                    struct mesh_err *err);
 
 /*
  * Removes a name of an image, and the image with its last name. If ref is an id, removes the image with all names.
@@ -247,8 +247,8 @@ struct images_gone {
 	struct str_list untagged, deleted; /* names that were removed; ids of images that were */
 	int64_t bytes;
 };
-int images_remove(struct images *im, const char *ref, bool force, struct images_gone *out,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int images_remove(struct images *im, const char *ref, bool force, struct images_gone *out,
+                                struct mesh_err *err);
 /* Removes an image with all its names, unless a container uses it (false). */
 bool images_remove_unused(struct images *im, const char *id, struct images_gone *out);
 /* Records that services need these images now. Those that are not here are skipped. */
@@ -258,11 +258,11 @@ size_t images_unneeded(struct images *im, const struct str_list *refs, const str
 /* im NULL: without the bytes, which take long to count. The result borrows from i. */
 struct image_facts images_facts(const struct images *im, const struct image *i);
 /* Deletes the files of removed images that no container uses, and writes the index. */
-int images_settle(struct images *im, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int images_settle(struct images *im, struct mesh_err *err);
 /* Call it when a container was deleted: its image may be a removed one, whose files can go now. */
 void images_release(struct images *im);
 void images_gone_clear(struct images_gone *g);
-int images_tag(struct images *im, const char *ref, const char *new_ref, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int images_tag(struct images *im, const char *ref, const char *new_ref, struct mesh_err *err);
 /* What a registry has under a name. Asking for it pulls nothing. */
 struct image_remote {
 	char digest[72];

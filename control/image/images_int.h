@@ -113,10 +113,10 @@ char *image_dir(const struct images *im, const char *id);
 /* Reads an image from its directory. NULL: its configuration or a layer is missing. */
 struct image *image_open(struct images *im, const char *id, struct mesh_err *err);
 void image_free(struct image *i);
-int image_index_save(struct images *im, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int image_index_save(struct images *im, struct mesh_err *err);
 /* Adds "repo@sha256:..." to the image's digests. ref: "repo:tag". */
 void image_add_digest(struct image *img, const char *ref, const char *digest);
-int image_index_load(struct images *im, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int image_index_load(struct images *im, struct mesh_err *err);
 /* Deletes temporary directories that a crash left, and images that the index does not name. */
 void image_sweep(struct images *im);
 /* Shortens a name to the form in struct image.tags, "nginx:latest". */
@@ -153,7 +153,7 @@ void job_run_list(struct job *j, const char *program, const struct str_list *arg
 /* Checks the exit of mesh-layer. False: it failed, and the job has too, with a message that begins with what. */
 bool job_step_ok(struct job *j, int code, struct buf *errout, const char *what);
 /* Creates a new directory j->tmp. Nonzero: it cannot, and the job has failed. */
-int job_make_tmp(struct job *j) MESH_MUST_CHECK;
+[[nodiscard]] int job_make_tmp(struct job *j);
 
 /* ---- layers.c ---- */
 /*
@@ -176,8 +176,8 @@ void layers_sweep(struct images *im);
 int image_lower(const struct images *im, struct image *img);
 int64_t image_layers_bytes(const struct images *im, const struct image *img);
 /* Fails for an image that lacks its layers. hold gets their digests; may be NULL. */
-int image_need_layers(const struct images *im, const struct image *img, struct str_list *hold,
-                      struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int image_need_layers(const struct images *im, const struct image *img, struct str_list *hold,
+                                    struct mesh_err *err);
 /* Appends the digests of all layers that are completely unpacked. */
 void layers_ready(const struct images *im, struct str_list *out);
 

@@ -15,4 +15,4 @@ struct image_packed *image_packed_new(void);
 /* p may be NULL. */
 void image_packed_free(struct image_packed *p);
 /* Writes to fd what the next n bytes stand for, and adds its length to size. MESH_E_CORRUPT: they are no such archive. */
-int image_packed_write(struct image_packed *p, int fd, const uint8_t *data, size_t n, int64_t *size) MESH_MUST_CHECK;
+[[nodiscard]] int image_packed_write(struct image_packed *p, int fd, const uint8_t *data, size_t n, int64_t *size);

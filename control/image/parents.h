@@ -12,4 +12,4 @@
 #define PARENTS_DIR "parents"
 
 /* Makes that layer as PARENTS_DIR in the directory image, if it is needed. layers: directories, highest first. 0 or -errno. */
-int parents_make(const char *image, const struct str_list *layers) MESH_MUST_CHECK;
+[[nodiscard]] int parents_make(const char *image, const struct str_list *layers);

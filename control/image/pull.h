@@ -30,5 +30,5 @@ void pull_from_nodes_only(struct images *im, const char *ref, bool nameless, ima
 /* Is there a job that pulls ref for this machine's platform? */
 bool pull_under_way(const struct images *im, const char *ref);
 /* For check_list and check_image, when another node has sent the archive. */
-int node_check_list(struct pull *p, struct mesh_err *err) MESH_MUST_CHECK;
-int node_check_image(struct pull *p, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int node_check_list(struct pull *p, struct mesh_err *err);
+[[nodiscard]] int node_check_image(struct pull *p, struct mesh_err *err);

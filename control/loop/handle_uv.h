@@ -13,6 +13,6 @@ void handle_read_buffer(uv_handle_t *h, size_t hint, uv_buf_t *out);
 
 typedef void (*handle_written)(uv_stream_t *s, size_t n, int status);
 /* Queues a copy of the bytes. After an error of libuv no callback comes. */
-int handle_write(void *stream, const void *p, size_t n, handle_written cb) MESH_MUST_CHECK;
+[[nodiscard]] int handle_write(void *stream, const void *p, size_t n, handle_written cb);
 /* The same, but only for what cannot be written at once. If that is nothing, no callback comes. */
 int handle_write_rest(void *stream, const void *p, size_t n, handle_written cb);

@@ -4,5 +4,5 @@
 
 #include "control/meshd/node/meshd.h"
 
-int confined_open(struct meshd *m, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int confined_open(struct meshd *m, struct mesh_err *err);
 void confined_close(void);

@@ -5,4 +5,4 @@
 #include "control/meshd/node/meshd.h"
 
 /* Ends the node's containers and removes its data and traces in the kernel. -EBUSY: a daemon runs. Blocks. */
-int purge(struct meshd *m, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int purge(struct meshd *m, struct mesh_err *err);

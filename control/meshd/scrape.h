@@ -23,7 +23,7 @@ struct scrape_ops {
 const char *scrape_answer(const struct scrape_ops *ops, void *arg, const void *p, size_t n, struct buf *answer);
 
 /* addr: "127.0.0.1:9323", "[::1]:9323". */
-int scrape_open(uv_loop_t *loop, const char *addr, const struct scrape_ops *ops, void *arg, struct scrape **out,
-                struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int scrape_open(uv_loop_t *loop, const char *addr, const struct scrape_ops *ops, void *arg,
+                              struct scrape **out, struct mesh_err *err);
 /* NULL is allowed. */
 void scrape_close(struct scrape *s);

@@ -12,6 +12,6 @@
  * Takes what was passed, and removes it from the environment: crun would take it for its own. Returns the listening
  * socket of the API and its path, or 0 when there is none. Call once, before other threads run.
  */
-int systemd_take(char path[PATH_MAX], struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int systemd_take(char path[PATH_MAX], struct mesh_err *err);
 /* A line of sd_notify(3), such as "READY=1". */
 void systemd_tell(const char *state);

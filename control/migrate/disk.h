@@ -13,10 +13,10 @@ struct agent;
 struct options;
 
 /* Sets o->state to the directory that version 0.1.0 has read from the same configuration, if the node's data is there. */
-int migrate_state_name(struct options *o, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int migrate_state_name(struct options *o, struct mesh_err *err);
 
 /* Runs the table. The caller holds the lock of the state directory, and has opened nothing in it. */
-int migrate_disk(const char *state_dir, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int migrate_disk(const char *state_dir, struct mesh_err *err);
 
 /* Converts standalone containers. That depends on which of them run, so it follows agent_open. */
 void migrate_containers(struct agent *a);

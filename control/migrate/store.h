@@ -19,4 +19,4 @@ bool migrate_store(struct store_tx *tx);
  * Converts a store that no log feeds, such as that of a backup, until nothing is left to do. Each command gets the index after
  * *index, which then is that of the last one.
  */
-int migrate_loaded_store(struct store *s, uint64_t *index, int64_t now_ns, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int migrate_loaded_store(struct store *s, uint64_t *index, int64_t now_ns, struct mesh_err *err);

@@ -34,7 +34,7 @@ struct go_field {
  * MESH_E_INVALID with *out NULL: text is no JSON. With *out set: err names the first value of a wrong type, and the tree
  * has that value too, unless it would replace a struct. The caller decrefs *out.
  */
-int gojson_read(const char *text, size_t n, const struct go_field *type, json_t **out,
-                struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int gojson_read(const char *text, size_t n, const struct go_field *type, json_t **out,
+                              struct mesh_err *err);
 /* The same for callers that check the type of each value that they use. NULL: text is no JSON. */
 json_t *gojson_tree(const char *text, size_t n, const struct go_field *type);

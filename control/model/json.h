@@ -60,15 +60,15 @@ size_t md_json_field(const struct schema *s, const char *name);
 /* ---- reading ---- */
 
 /* One document: no duplicate keys, nothing after it. MESH_E_INVALID with line and column. Caller json_decrefs. */
-int md_json_parse(const void *p, size_t n, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_json_parse(const void *p, size_t n, json_t **out, struct mesh_err *err);
 /* Borrows the string at key; "" if there is none. */
 const char *md_json_text(const json_t *o, const char *key);
 /*
  * Fields of obj that j lacks stay. On error obj holds what was read and must still be cleared. at: path to start from, may be "".
  * unknown (may be NULL) collects the paths of non-empty members that s does not know.
  */
-int md_json_read(const struct schema *s, void *obj, const json_t *j, const char *at, struct str_list *unknown,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_json_read(const struct schema *s, void *obj, const json_t *j, const char *at,
+                               struct str_list *unknown, struct mesh_err *err);
 /* md_json_parse, then md_json_read. */
-int md_json_decode(const struct schema *s, void *obj, const void *p, size_t n, struct str_list *unknown,
-                   struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_json_decode(const struct schema *s, void *obj, const void *p, size_t n, struct str_list *unknown,
+                                 struct mesh_err *err);

@@ -18,7 +18,7 @@
 #include "control/net/net.h"
 
 /* Creates a root certificate: self-signed, P-256, 20 years, CN "swarm-ca". Both DER; *key SEC1. */
-int ca_root_make(int64_t now_ns, struct bytes *cert, struct bytes *key, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ca_root_make(int64_t now_ns, struct bytes *cert, struct bytes *key, struct mesh_err *err);
 /* PEM text of one or more concatenated DER certificates; caller frees. */
 char *ca_pem_of(const struct bytes *der);
 /* The root at index i, borrowed; empty if there are fewer. */
@@ -27,21 +27,21 @@ struct bytes ca_root_at(const struct bytes *roots, size_t i);
  * Converts an operator's root certificate and key from PEM to DER and SEC1. MESH_E_INVALID: not exactly one certificate, not of a CA,
  * expires within a year, or the key does not match or is not of the curve P-256.
  */
-int ca_root_read(const char *cert_pem, const char *key_pem, int64_t now_ns, struct bytes *cert, struct bytes *key,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ca_root_read(const char *cert_pem, const char *key_pem, int64_t now_ns, struct bytes *cert,
+                               struct bytes *key, struct mesh_err *err);
 /* Issuer subject and public key of a certificate, DER, as the API shows them in TLSInfo. */
-int ca_tls_info(const struct bytes *cert, struct bytes *subject, struct bytes *public_key) MESH_MUST_CHECK;
+[[nodiscard]] int ca_tls_info(const struct bytes *cert, struct bytes *subject, struct bytes *public_key);
 
 void ca_token_make(const struct bytes *root_cert, struct mesh_rng *rng, char out[128]);
 /* MESH_E_INVALID "invalid join token: ..." names what is wrong with its form. */
-int ca_token_check_form(const char *token, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ca_token_check_form(const char *token, struct mesh_err *err);
 /* Does the token have this root's digest? Constant time. */
 bool ca_token_pins(const char *token, const struct bytes *root_cert);
 /* Compares in constant time. Invalid tokens are never equal. */
 bool ca_token_equal(const char *a, const char *b);
 
 /* A new key and a signing request for it. */
-int ca_csr_make(struct bytes *key, struct bytes *csr, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ca_csr_make(struct bytes *key, struct bytes *csr, struct mesh_err *err);
 /* Certificates are valid from this long before their signing, for nodes whose clocks are slow. */
 #define CA_EARLY_NS (3600 * NS_PER_SEC)
 /* When a certificate is renewed: half of its life is over then. */
@@ -66,31 +66,30 @@ struct ca_issue {
 	int64_t not_before, not_after;
 };
 /* Checks that the sender of the request has its key, then signs. cert: DER. */
-int ca_issue(const struct bytes *root_cert, const struct bytes *root_key, const struct bytes *csr,
-             const struct ca_issue *what, struct bytes *cert, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ca_issue(const struct bytes *root_cert, const struct bytes *root_key, const struct bytes *csr,
+                           const struct ca_issue *what, struct bytes *cert, struct mesh_err *err);
 
 /* A node's identity: root, certificate, key; for net_listen and net_connect, which take references. */
-int net_identity_new(const struct bytes *root_cert, const struct bytes *cert, const struct bytes *key,
-                     struct net_identity **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int net_identity_new(const struct bytes *root_cert, const struct bytes *cert, const struct bytes *key,
+                                   struct net_identity **out, struct mesh_err *err);
 /* For the first step of joining: no certificate, and accepts any certificate of the other end. */
 struct net_identity *net_identity_anonymous(void);
 void net_identity_free(struct net_identity *id);
 /* Takes a reference; net_identity_free drops one. */
 struct net_identity *net_identity_ref(struct net_identity *id);
 /* For the second step of joining: no certificate, and the other end must have one of this root. */
-int net_identity_pinned(const struct bytes *root_cert, struct net_identity **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int net_identity_pinned(const struct bytes *root_cert, struct net_identity **out, struct mesh_err *err);
 /* For a renewed certificate: new connections use it. On failure nothing changes. */
-int net_identity_replace(struct net_identity *id, const struct bytes *root_cert, const struct bytes *cert,
-                         const struct bytes *key, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int net_identity_replace(struct net_identity *id, const struct bytes *root_cert, const struct bytes *cert,
+                                       const struct bytes *key, struct mesh_err *err);
 const struct net_peer *net_identity_self(const struct net_identity *id);
 /* From now on listeners accept a certificate that has not begun, for its renewal only. */
 void net_identity_renew_early(struct net_identity *id);
 bool net_identity_renews_early(const struct net_identity *id);
 /* Changes the trusted roots and keeps the certificate, which must be from one of them. */
-int net_identity_trust(struct net_identity *id, const struct bytes *roots, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int net_identity_trust(struct net_identity *id, const struct bytes *roots, struct mesh_err *err);
 /* Copies certificate, key and roots of another identity into id. */
-int net_identity_become(struct net_identity *id, const struct net_identity *other,
-                        struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int net_identity_become(struct net_identity *id, const struct net_identity *other, struct mesh_err *err);
 /* The root that issued the certificate, borrowed. */
 struct bytes net_identity_issuer(const struct net_identity *id);
 /*
@@ -98,11 +97,11 @@ struct bytes net_identity_issuer(const struct net_identity *id);
  * key, certificate and root together, so that a crash cannot mix two generations. The other two are copies for users
  * and tools. load: -ENOENT if there is none. An expired certificate loads.
  */
-int net_identity_save(const struct net_identity *id, const char *dir, struct mesh_err *err) MESH_MUST_CHECK;
-int net_identity_load(const char *dir, struct net_identity **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int net_identity_save(const struct net_identity *id, const char *dir, struct mesh_err *err);
+[[nodiscard]] int net_identity_load(const char *dir, struct net_identity **out, struct mesh_err *err);
 /* The text of node.key, and the identity from it. The text has the private key: wipe it. */
 void net_identity_encode(const struct net_identity *id, struct bytes *out);
-int net_identity_decode(const struct bytes *text, struct net_identity **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int net_identity_decode(const struct bytes *text, struct net_identity **out, struct mesh_err *err);
 /* DER, borrowed. */
 const struct bytes *net_identity_root(const struct net_identity *id);
 

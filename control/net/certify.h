@@ -18,8 +18,8 @@ struct certify_key {
 	uint8_t spki[CERTIFY_SPKI_MAX], digest[WC_SHA256_DIGEST_SIZE];
 	size_t spki_bytes;
 };
-int certify_key_make(struct certify_key *key, struct mesh_err *err) MESH_MUST_CHECK;
-int certify_key_load(struct certify_key *key, const struct bytes *der, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int certify_key_make(struct certify_key *key, struct mesh_err *err);
+[[nodiscard]] int certify_key_load(struct certify_key *key, const struct bytes *der, struct mesh_err *err);
 
 struct certify_draft {
 	const char *common_name; /* 64 bytes at most */
@@ -28,11 +28,11 @@ struct certify_draft {
 	int64_t not_before, not_after;
 };
 /* Each of these makes DER. */
-int certify(const struct certify_draft *d, struct certify_key *key, struct certify_key *signer, struct bytes *out,
-            struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int certify(const struct certify_draft *d, struct certify_key *key, struct certify_key *signer,
+                          struct bytes *out, struct mesh_err *err);
 /* For 20 years. The dates include the true time also if now is wrong. */
-int certify_root(const char *common_name, int64_t now, struct certify_key *key, struct bytes *out,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int certify_root(const char *common_name, int64_t now, struct certify_key *key, struct bytes *out,
+                               struct mesh_err *err);
 /* common_name may be NULL. */
-int certify_request(const char *common_name, const char *host, struct certify_key *key, struct bytes *out,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int certify_request(const char *common_name, const char *host, struct certify_key *key, struct bytes *out,
+                                  struct mesh_err *err);

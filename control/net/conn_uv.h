@@ -85,8 +85,8 @@ struct net_conn {
 /* ---- net_uv.c ---- */
 
 /* Accepts one connection from the listening socket. */
-int conn_accept(uv_loop_t *loop, uv_stream_t *server, struct net_identity *id, struct net_listener *l,
-                const struct conn_owner_ops *owner, struct net_conn **out) MESH_MUST_CHECK;
+[[nodiscard]] int conn_accept(uv_loop_t *loop, uv_stream_t *server, struct net_identity *id, struct net_listener *l,
+                              const struct conn_owner_ops *owner, struct net_conn **out);
 /* Closes at once, without telling the other end. */
 void conn_abort(struct net_conn *c);
 /* Closes because of an error found here, and sends the reason to the other end. */
@@ -107,4 +107,4 @@ bool conn_call_again(struct net_conn *c);
 void conn_begin(struct net_conn *c);
 /* Goes on with what has been read, until the state is CONN_HELLO. */
 void conn_shake_hands(struct net_conn *c);
-int conn_take_hello(struct net_conn *c, const struct frame *f, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int conn_take_hello(struct net_conn *c, const struct frame *f, struct mesh_err *err);

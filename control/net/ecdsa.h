@@ -18,14 +18,14 @@ bool ecdsa_verifies(const uint8_t point[ECDSA_BYTES], const void *p, size_t n, c
 bool ecdsa_verifies_digest(const uint8_t point[ECDSA_BYTES], const uint8_t digest[ECDSA_DIGEST_BYTES],
                            const uint8_t signature[ECDSA_BYTES]);
 /* key: SEC1. No two signatures are the same. */
-int ecdsa_sign_bytes(const struct bytes *key, const void *p, size_t n, uint8_t signature[ECDSA_BYTES],
-                     struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ecdsa_sign_bytes(const struct bytes *key, const void *p, size_t n, uint8_t signature[ECDSA_BYTES],
+                                   struct mesh_err *err);
 /* Returns the length. */
 size_t ecdsa_to_der(const uint8_t signature[ECDSA_BYTES], uint8_t der[ECDSA_DER_MAX]);
 void ecdsa_to_spki(const uint8_t point[ECDSA_BYTES], uint8_t spki[ECDSA_SPKI_BYTES]);
 
 /* These are in crypto.c. They use wolfSSL's parser, so the daemon gives them no stranger's bytes. */
-int ecdsa_from_sec1(const struct bytes *key, uint8_t secret[ECDSA_BYTES / 2], struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ecdsa_from_sec1(const struct bytes *key, uint8_t secret[ECDSA_BYTES / 2], struct mesh_err *err);
 /* On failure the result is all zero, which verifies nothing. */
 void ecdsa_from_der(const uint8_t *der, size_t n, uint8_t signature[ECDSA_BYTES]);
 void ecdsa_from_spki(const uint8_t *spki, size_t n, uint8_t point[ECDSA_BYTES]);

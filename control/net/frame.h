@@ -46,6 +46,6 @@ void frame_rd_fini(struct frame_rd *r);
 uint8_t *frame_rd_reserve(struct frame_rd *r, size_t n);
 void frame_rd_commit(struct frame_rd *r, size_t n);
 /* 1: *out is the next frame. 0: more bytes are needed. MESH_E_PROTOCOL: bad framing. */
-int frame_rd_next(struct frame_rd *r, struct frame *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int frame_rd_next(struct frame_rd *r, struct frame *out, struct mesh_err *err);
 /* Is a frame begun but not complete? */
 bool frame_rd_partial(const struct frame_rd *r);

@@ -11,8 +11,8 @@ struct WOLFSSL_CTX;
 /* Created on first use, owned by the identity; NULL: wolfSSL does not accept certificate or key. */
 struct WOLFSSL_CTX *net_identity_ctx(struct net_identity *id, bool server);
 /* Verifies the other end's certificate and fills out from it. Without a root (net_identity_anonymous) accepts any. */
-int net_identity_check(const struct net_identity *id, const void *der, size_t n, int64_t now_ns, struct net_peer *out,
-                       struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int net_identity_check(const struct net_identity *id, const void *der, size_t n, int64_t now_ns,
+                                     struct net_peer *out, struct mesh_err *err);
 /* Incremented by each replacement. */
 unsigned net_identity_generation(const struct net_identity *id);
 /* Is the certificate from one of the trusted roots? Does not check its dates. */

@@ -11,5 +11,5 @@ struct issue {
 	struct str_list names;             /* DNS names and addresses of a server */
 	int64_t not_before, not_after;
 };
-int issue_sign(const struct bytes *root_cert, const struct bytes *root_key, ecc_key *pub, const struct issue *what,
-               struct bytes *cert, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int issue_sign(const struct bytes *root_cert, const struct bytes *root_key, ecc_key *pub,
+                             const struct issue *what, struct bytes *cert, struct mesh_err *err);

@@ -27,6 +27,5 @@ extern const struct schema ca_csr_msg_schema, ca_cert_msg_schema;
 #define CA_TOKEN_MAX 127
 /* Copies the token with which every NET_JOIN_CSR begins, and reads nothing else. It is empty if there is none. */
 void ca_csr_msg_token(const uint8_t *p, size_t n, char token[CA_TOKEN_MAX + 1]);
-int ca_csr_msg_decode(struct ca_csr_msg *m, const uint8_t *p, size_t n, bool renew,
-                      struct mesh_err *err) MESH_MUST_CHECK;
-int ca_cert_msg_decode(struct ca_cert_msg *m, const uint8_t *p, size_t n, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ca_csr_msg_decode(struct ca_csr_msg *m, const uint8_t *p, size_t n, bool renew, struct mesh_err *err);
+[[nodiscard]] int ca_cert_msg_decode(struct ca_cert_msg *m, const uint8_t *p, size_t n, struct mesh_err *err);

@@ -54,5 +54,5 @@ struct monitor_event {
  * id: whose roots count; NULL for users. After SIGN without an error, the answer is m->given. MESH_E_PROTOCOL: no honest
  * process sends this message.
  */
-int monitor_step(struct monitor *m, const struct net_identity *id, const void *p, size_t n, struct monitor_event *out,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int monitor_step(struct monitor *m, const struct net_identity *id, const void *p, size_t n,
+                               struct monitor_event *out, struct mesh_err *err);

@@ -79,14 +79,15 @@ struct net_conn_ops {
  * host: a name or an address. expect (nullable): the node id that the other end must have. on_close gets the reason of
  * a failure: refused, timed out (10 s), "certificate expired", "certificate of another cluster", ...
  */
-int net_connect(uv_loop_t *loop, struct net_identity *id, const char *host, uint16_t port, const char *expect,
-                const struct net_conn_ops *ops, void *arg, struct net_conn **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int net_connect(uv_loop_t *loop, struct net_identity *id, const char *host, uint16_t port,
+                              const char *expect, const struct net_conn_ops *ops, void *arg, struct net_conn **out,
+                              struct mesh_err *err);
 
 /* on_accept gives the ops and arg of each new connection; returning non-zero refuses it. */
 typedef int (*net_accept_fn)(void *arg, const struct net_peer *peer, const struct net_conn_ops **ops, void **conn_arg);
 /* addr "0.0.0.0:2377". -EADDRINUSE names the address. */
-int net_listen(uv_loop_t *loop, struct net_identity *id, const char *addr, net_accept_fn on_accept, void *arg,
-               struct net_listener **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int net_listen(uv_loop_t *loop, struct net_identity *id, const char *addr, net_accept_fn on_accept,
+                             void *arg, struct net_listener **out, struct mesh_err *err);
 /* The bound port, for a listener on port 0. */
 uint16_t net_listener_port(const struct net_listener *l);
 /* Sets who is told of connections that failed before on_accept; without it they are logged as warnings. */
@@ -134,7 +135,7 @@ void net_unref(struct net_conn *c);
 void net_error_encode(struct buf *out, const struct mesh_err *err);
 void net_error_decode(const uint8_t *p, size_t n, struct mesh_err *out);
 /* "host:port", "[::1]:2377" or a host alone. host: at least 256 bytes. */
-int net_addr_parse(const char *addr, uint16_t default_port, char *host, size_t host_size, uint16_t *port,
-                   struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int net_addr_parse(const char *addr, uint16_t default_port, char *host, size_t host_size, uint16_t *port,
+                                 struct mesh_err *err);
 /* The reverse: an IPv6 address gets brackets. Returns out. */
 const char *net_addr_format(const char *host, unsigned port, char *out, size_t size);

@@ -37,16 +37,15 @@ struct preface {
 void preface_fini(struct preface *p);
 
 /* Puts a head and a signature before the flight in b, unless this end has signed all that it must. */
-int preface_wrap(struct preface *p, const struct net_identity *id, struct buf *b, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int preface_wrap(struct preface *p, const struct net_identity *id, struct buf *b, struct mesh_err *err);
 /* Replaces b with a server's signed refusal; with nothing if it cannot sign. */
 void preface_refuse(struct preface *p, const struct net_identity *id, const struct mesh_err *why, struct buf *b);
 /*
  * b: all that has come. 1: it is now for TLS. 0: more must come. MESH_E_PROTOCOL: it is no preface. MESH_E_VERSION: the
  * other end is too old to know challenges. Other errors: the proof does not hold, or the server has refused.
  */
-int preface_unwrap(struct preface *p, const struct net_identity *id, struct buf *b,
-                   struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int preface_unwrap(struct preface *p, const struct net_identity *id, struct buf *b, struct mesh_err *err);
 /* For two flights that one key has signed: is a, which has arrived after b, the later call? A recording is not. */
 bool preface_is_later(const struct preface *a, const struct preface *b);
 /* Fails unless the certificate that TLS has shown has the key of the proof. */
-int preface_check_peer(const struct preface *p, const struct bytes *cert, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int preface_check_peer(const struct preface *p, const struct bytes *cert, struct mesh_err *err);

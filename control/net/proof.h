@@ -26,7 +26,7 @@ struct proof proof_get(struct rd *r);
  * Writes the certificate if one of id's roots has signed it for a node; its dates are not checked. Otherwise
  * MESH_E_TLS. point: the certificate's key.
  */
-int proof_certificate(const struct proof *p, const struct net_identity *id, struct buf *cert,
-                      uint8_t point[ECDSA_BYTES], struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int proof_certificate(const struct proof *p, const struct net_identity *id, struct buf *cert,
+                                    uint8_t point[ECDSA_BYTES], struct mesh_err *err);
 /* Returns false if the certificate is malformed. */
 bool proof_key_of(const void *cert, size_t n, uint8_t point[ECDSA_BYTES]);

@@ -30,14 +30,14 @@ struct seal_key;
  * unlock: the cluster's unlock key, or empty. -ENOENT; MESH_E_CORRUPT; MESH_E_LOCKED: an unlock key is needed;
  * MESH_E_UNAUTHORIZED: unlock is not the right one; MESH_E_VERSION: has a wrap that this version does not know.
  */
-int seal_key_load(const char *dir, const struct bytes *unlock, struct seal_key **out,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int seal_key_load(const char *dir, const struct bytes *unlock, struct seal_key **out,
+                                struct mesh_err *err);
 /*
  * Stores the key encrypted with this unlock key, or in clear if unlock is empty. kept is other secret data that is stored in the same
  * file. Writes and syncs the file only if something changed; after an error the file is unchanged.
  */
-int seal_key_lock(struct seal_key *k, const char *dir, const struct bytes *unlock, const struct bytes *kept,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int seal_key_lock(struct seal_key *k, const char *dir, const struct bytes *unlock,
+                                const struct bytes *kept, struct mesh_err *err);
 /* Is the file encrypted with this unlock key? Empty: is it in clear? */
 bool seal_key_opens(const struct seal_key *k, const struct bytes *unlock);
 /* Borrowed; may be empty. */
@@ -45,20 +45,20 @@ const struct bytes *seal_key_kept(const struct seal_key *k);
 /* Creates an unlock key from the kernel's random numbers. */
 void seal_unlock_make(struct bytes *out);
 /* Creates a key and its file, synced to disk. dir must exist. */
-int seal_key_make(const char *dir, struct seal_key **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int seal_key_make(const char *dir, struct seal_key **out, struct mesh_err *err);
 void seal_key_free(struct seal_key *k);
 const uint8_t *seal_key_id(const struct seal_key *k);
 /* A key is unsettled while control/migrate/clear_log.c seals a log with it. Afterwards no file in clear is accepted. */
-int seal_key_make_unsettled(const char *dir, struct seal_key **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int seal_key_make_unsettled(const char *dir, struct seal_key **out, struct mesh_err *err);
 bool seal_key_settled(const struct seal_key *k);
-int seal_key_settle(struct seal_key *k, const char *dir, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int seal_key_settle(struct seal_key *k, const char *dir, struct mesh_err *err);
 /* Cost of scrypt. It uses 128 * r << log2_n bytes of memory. */
 struct seal_cost {
 	uint8_t log2_n, r, p;
 };
 /* Derives a key from a passphrase with scrypt. Blocks for a good part of a second. */
-int seal_key_derive(const char *passphrase, const uint8_t salt[16], struct seal_cost cost, struct seal_key **out,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int seal_key_derive(const char *passphrase, const uint8_t salt[16], struct seal_cost cost,
+                                  struct seal_key **out, struct mesh_err *err);
 /* For tests: a key derived from a number. */
 struct seal_key *seal_key_of(uint64_t seed);
 

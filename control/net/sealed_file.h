@@ -29,7 +29,7 @@ struct sealed_writer {
  * Begins a file: derives its key from the passphrase, which is slow, and fills w->header, which the caller writes
  * first.
  */
-int sealed_writer_init(struct sealed_writer *w, const char *passphrase, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int sealed_writer_init(struct sealed_writer *w, const char *passphrase, struct mesh_err *err);
 /* The same with a given key, which is taken. For tests. */
 void sealed_writer_with(struct sealed_writer *w, struct seal_key *key);
 void sealed_writer_fini(struct sealed_writer *w);
@@ -39,13 +39,13 @@ void sealed_write(struct sealed_writer *w, const void *p, size_t n, bool last, s
 /* ---- reading ---- */
 
 /* Is it such a file, of a version that can be read? */
-int sealed_check(const uint8_t header[SEALED_HEADER_BYTES], struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int sealed_check(const uint8_t header[SEALED_HEADER_BYTES], struct mesh_err *err);
 /*
  * Derives the key of a file from its passphrase, which is slow. The header has passed sealed_check.
  * MESH_E_UNAUTHORIZED: the passphrase is wrong.
  */
-int sealed_key(const uint8_t header[SEALED_HEADER_BYTES], const char *passphrase, struct seal_key **out,
-               struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int sealed_key(const uint8_t header[SEALED_HEADER_BYTES], const char *passphrase, struct seal_key **out,
+                             struct mesh_err *err);
 
 struct sealed_reader {
 	uint8_t header[SEALED_HEADER_BYTES];
@@ -61,7 +61,6 @@ void sealed_reader_fini(struct sealed_reader *r);
  * Takes the next n bytes of the file; the first ones are those behind the header. Appends the content of each complete
  * piece to out.
  */
-int sealed_read(struct sealed_reader *r, const void *p, size_t n, struct buf *out,
-                struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int sealed_read(struct sealed_reader *r, const void *p, size_t n, struct buf *out, struct mesh_err *err);
 /* Call it at the end of the file. MESH_E_CORRUPT: the last piece is missing. */
-int sealed_read_end(const struct sealed_reader *r, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int sealed_read_end(const struct sealed_reader *r, struct mesh_err *err);

@@ -32,24 +32,24 @@ struct tls {
 /* A label of so many hex digits stands before that name, with the time of the call in nanoseconds. */
 #define TLS_STAMP_BYTES 16
 
-int tls_init(struct tls *t, struct net_identity *id, bool server, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int tls_init(struct tls *t, struct net_identity *id, bool server, struct mesh_err *err);
 /* Sets the algorithms that meshd uses, and a certificate with its key; cert may be empty. */
 bool tls_ctx_set(struct WOLFSSL_CTX *ctx, const struct bytes *cert, const struct bytes *key);
 /* After tls_ctx_set: prefers AES-GCM if this processor has instructions for it. The context must have no crypto device. */
 bool tls_ctx_prefer_aes(struct WOLFSSL_CTX *ctx);
 /* For a client: offers an X25519 key share, and this server name unless it is empty. */
-int tls_offer(struct tls *t, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int tls_offer(struct tls *t, const char *name, struct mesh_err *err);
 /* With a context of the caller's. */
-int tls_init_ctx(struct tls *t, struct WOLFSSL_CTX *ctx, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int tls_init_ctx(struct tls *t, struct WOLFSSL_CTX *ctx, struct mesh_err *err);
 void tls_fini(struct tls *t);
 /* 1: done. 0: needs more bytes. */
-int tls_handshake(struct tls *t, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int tls_handshake(struct tls *t, struct mesh_err *err);
 /* The other end's certificate, DER; empty when it presented none. */
 void tls_peer_cert(struct tls *t, struct bytes *out);
 /* Number of bytes read; 0: needs more input; MESH_E_CLOSED: the other end has closed the session. */
-int tls_read(struct tls *t, uint8_t *p, size_t n, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int tls_read(struct tls *t, uint8_t *p, size_t n, struct mesh_err *err);
 /* Encrypts p into out. */
-int tls_write(struct tls *t, const uint8_t *p, size_t n, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int tls_write(struct tls *t, const uint8_t *p, size_t n, struct mesh_err *err);
 /* Writes the closing alert to out. */
 void tls_shutdown(struct tls *t);
 /* Frees a few MB that make handshakes faster, when no more are expected soon. */

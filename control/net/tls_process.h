@@ -34,8 +34,8 @@ struct tls_process_spec {
 };
 
 /* fd: a TCP socket, of which a copy is made. */
-int tls_process_start(uv_loop_t *loop, int fd, const struct tls_process_spec *spec, struct tls_process **out,
-                      struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int tls_process_start(uv_loop_t *loop, int fd, const struct tls_process_spec *spec,
+                                    struct tls_process **out, struct mesh_err *err);
 /* The other end is known, so the process does not count towards the limit. */
 void tls_process_keep(struct tls_process *p);
 /* Kills the process, and frees p; also after on_end. NULL is allowed. */

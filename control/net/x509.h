@@ -28,9 +28,9 @@ struct x509_info {
 };
 
 /* Extra bytes after the certificate are an error. */
-int x509_parse(const void *der, size_t n, struct x509_info *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int x509_parse(const void *der, size_t n, struct x509_info *out, struct mesh_err *err);
 /* The same for a certificate of any authority: its subject may be anything, and cn, o and ou stay empty. */
-int x509_parse_foreign(const void *der, size_t n, struct x509_info *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int x509_parse_foreign(const void *der, size_t n, struct x509_info *out, struct mesh_err *err);
 /* Appends the DNS names among the alternative names, in lower case. Names with unusual characters are left out. */
 void x509_dns_names(const struct x509_info *info, struct str_list *out);
 /* Makes a certificate of a body that an issuer has signed, and of that signature. */
@@ -40,7 +40,7 @@ size_t x509_first(const void *p, size_t n);
 
 /* The trusted roots. root: one certificate, or several in a row while the root is rotated. */
 struct x509_trust;
-int x509_trust_new(const struct bytes *root, struct x509_trust **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int x509_trust_new(const struct bytes *root, struct x509_trust **out, struct mesh_err *err);
 void x509_trust_free(struct x509_trust *t);
 enum x509_verdict { X509_TRUSTED, X509_EXPIRED, X509_EARLY, X509_FOREIGN };
 /* X509_EXPIRED and X509_EARLY are returned only for a valid signature. */
@@ -50,13 +50,13 @@ enum x509_verdict x509_trust_check(const struct x509_trust *t, const void *der, 
  * Verifies a certificate of a node of this cluster, valid now, and fills out->cluster, node, manager, not_after.
  * cluster: this cluster's id; "" while joining, when only the root is known.
  */
-int x509_check_node(const struct x509_trust *t, const void *der, size_t n, const char *cluster, int64_t now_ns,
-                    struct net_peer *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int x509_check_node(const struct x509_trust *t, const void *der, size_t n, const char *cluster,
+                                  int64_t now_ns, struct net_peer *out, struct mesh_err *err);
 /* The same for this node's own certificate from disk, which may have expired. */
-int x509_check_own(const struct x509_trust *t, const void *der, size_t n, struct net_peer *out,
-                   struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int x509_check_own(const struct x509_trust *t, const void *der, size_t n, struct net_peer *out,
+                                 struct mesh_err *err);
 /* Checks only that the subject is a node of the cluster. */
-int x509_check_subject(const struct x509_info *info, const char *cluster, struct net_peer *out,
-                       struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int x509_check_subject(const struct x509_info *info, const char *cluster, struct net_peer *out,
+                                     struct mesh_err *err);
 /* The error for a certificate that no trusted root has signed. theirs: the cluster that it names, which may be any text. */
-int x509_foreign(const char *theirs, const char *cluster, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int x509_foreign(const char *theirs, const char *cluster, struct mesh_err *err);

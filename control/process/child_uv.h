@@ -47,11 +47,11 @@ struct child_spec {
 };
 
 /* Returns a negative errno if the program cannot start; then no callback comes. */
-int child_start(uv_loop_t *loop, const struct child_spec *spec, struct child **out) MESH_MUST_CHECK;
+[[nodiscard]] int child_start(uv_loop_t *loop, const struct child_spec *spec, struct child **out);
 /* The same, but on_done gets that error, with a text in errout. */
 struct child *child_run(uv_loop_t *loop, const struct child_spec *spec);
 /* Starts a program with its own fds that outlives the daemon. It does not keep the loop alive. */
-int child_start_detached(uv_loop_t *loop, const struct spawn *program) MESH_MUST_CHECK;
+[[nodiscard]] int child_start_detached(uv_loop_t *loop, const struct spawn *program);
 pid_t child_pid(const struct child *c);
 
 /* Takes fd, a terminal's master, as the input and output of a child without pipes. */

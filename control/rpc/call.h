@@ -70,8 +70,8 @@ struct rpc_call {
 /* The row that answers the call, or NULL. */
 const struct rpc_method *rpc_method_of(const struct rpc_method *methods, const struct rpc_call *call, bool node_port);
 /* Takes a frame of a connection on which this node answers calls. Nonzero: it is a call that cannot be read. */
-int rpc_serve(const struct rpc_server *s, struct mux *t, struct net_conn *conn, uint16_t type, uint32_t id,
-              const uint8_t *p, size_t n) MESH_MUST_CHECK;
+[[nodiscard]] int rpc_serve(const struct rpc_server *s, struct mux *t, struct net_conn *conn, uint16_t type,
+                            uint32_t id, const uint8_t *p, size_t n);
 
 /* The answer comes later. cancel(job) is called if the caller goes before rpc_end. */
 void rpc_defer(struct rpc_call *call, void (*cancel)(void *job), void *job);

@@ -21,7 +21,7 @@ struct rpc_port {
 };
 
 /* Listens at this address instead of the last one. */
-int rpc_port_listen(struct rpc_port *p, const char *addr, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int rpc_port_listen(struct rpc_port *p, const char *addr, struct mesh_err *err);
 /* Closes the listener, ends the calls in both directions, and forgets the nodes. */
 void rpc_port_stop(struct rpc_port *p, const struct mesh_err *why);
 /* Follows which nodes are in the swarm, and where. The calls of one that was removed are cancelled. */

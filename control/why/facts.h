@@ -220,8 +220,8 @@ struct why_facts {
  * Adds a record of a node, within the limits above. tasks maps the id of each task that was asked for to that of its node.
  * Returns MESH_E_INVALID if the JSON is no record.
  */
-int why_facts_add(struct why_facts *f, const struct map *tasks, const char *node, const char *json,
-                  size_t n) MESH_MUST_CHECK;
+[[nodiscard]] int why_facts_add(struct why_facts *f, const struct map *tasks, const char *node, const char *json,
+                                size_t n);
 /* Drops the facts about the files of images, for a user who may not read those. */
 void why_facts_hide_files(struct why_facts *f);
 /* Drops all that programs have written: their logs, and the output of their health checks. The verdicts stay. */

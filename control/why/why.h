@@ -49,8 +49,8 @@ struct why_subject {
  * Finds what a name or id means: a service, else a stack, a node, a task. A kind other than WHY_CLUSTER limits the search
  * to that kind. The empty name means all services. The message of MESH_E_NOT_FOUND suggests a similar name.
  */
-int why_subject_find(const struct store *s, const char *name, enum why_kind kind, struct why_subject *out,
-                     struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int why_subject_find(const struct store *s, const char *name, enum why_kind kind, struct why_subject *out,
+                                   struct mesh_err *err);
 void why_subject_all(const struct store *s, struct why_subject *out);
 void why_subject_fini(struct why_subject *subject);
 

@@ -89,12 +89,12 @@ struct driver_choice {
 	char text[DP_DRIVER_TEXT]; /* for the node's status: which driver, why, what it cannot do */
 	enum cause cause;          /* why it is not the ebpf driver */
 };
-int driver_decide(const char *want, const struct driver_probed *probed, struct driver_choice *out,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int driver_decide(const char *want, const struct driver_probed *probed, struct driver_choice *out,
+                                struct mesh_err *err);
 
 /* Probes the kernel for eBPF, unless the nft driver is configured, and sets node->driver. */
-int driver_choose(struct node *node, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int driver_choose(struct node *node, struct mesh_err *err);
 /* Takes the nft driver if the other does not start and the configuration allows that. */
-int driver_open(struct node *node, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int driver_open(struct node *node, struct mesh_err *err);
 /* Removes the driver from the kernel, with the file system of the pins. */
 void driver_destroy(struct node *node);

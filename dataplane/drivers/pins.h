@@ -12,7 +12,7 @@
 #include "base/core/err.h"
 
 /* dir exists. *at is where the filesystem is reached, for the caller to free. */
-int pins_mount(const char *dir, char **at, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int pins_mount(const char *dir, char **at, struct mesh_err *err);
 /* Unmounts what pins_mount mounted, in either namespace; -errno. */
 int pins_unmount(const char *dir);
 /* Will the next daemon find what is pinned at dir? */

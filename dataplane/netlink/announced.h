@@ -11,4 +11,4 @@
 #define ANNOUNCED_TABLE 1078 /* users have this number in the configuration of BIRD */
 
 /* Gives the table a route of ours for each of these addresses, and for no other. */
-int announced_set(const struct ip_addrs *want) MESH_MUST_CHECK;
+[[nodiscard]] int announced_set(const struct ip_addrs *want);

@@ -9,7 +9,7 @@
 #include "dataplane/state/state.h"
 
 /* Creates it in the namespace ns, a descriptor. mac may be NULL. */
-int child_link_add(const struct dp_lan *l, int parent, int ns, const char *name, const uint8_t *mac) MESH_MUST_CHECK;
-int child_link_add_vlan(int parent, const char *name, unsigned id) MESH_MUST_CHECK;
+[[nodiscard]] int child_link_add(const struct dp_lan *l, int parent, int ns, const char *name, const uint8_t *mac);
+[[nodiscard]] int child_link_add_vlan(int parent, const char *name, unsigned id);
 /* Adds those of "ipvlan", "macvlan" and "vlan" that the kernel had at the first call. */
 void child_link_kinds(struct str_list *out);

@@ -28,29 +28,29 @@ struct ct_flow {
 struct ct_flows VEC(struct ct_flow);
 
 /* Appends those whose destination was translated: of IPv4, or of IPv6. */
-int ct_translated(struct nfnl *l, bool six, struct ct_flows *out) MESH_MUST_CHECK;
+[[nodiscard]] int ct_translated(struct nfnl *l, bool six, struct ct_flows *out);
 /* The one that a packet with like's protocol, addresses and ports belongs to, in either direction. -ENOENT: none. */
-int ct_find(struct nfnl *l, const struct ct_flow *like, struct ct_flow *out) MESH_MUST_CHECK;
+[[nodiscard]] int ct_find(struct nfnl *l, const struct ct_flow *like, struct ct_flow *out);
 /* Appends a random sample, of IPv4 and IPv6. */
-int ct_sample(struct nfnl *l, struct ct_flows *out) MESH_MUST_CHECK;
+[[nodiscard]] int ct_sample(struct nfnl *l, struct ct_flows *out);
 /* Appends all of UDP. */
-int ct_datagrams(struct nfnl *l, bool six, struct ct_flows *out) MESH_MUST_CHECK;
+[[nodiscard]] int ct_datagrams(struct nfnl *l, bool six, struct ct_flows *out);
 /* Appends all of TCP over IPv4. */
-int ct_connections(struct nfnl *l, struct ct_flows *out) MESH_MUST_CHECK;
+[[nodiscard]] int ct_connections(struct nfnl *l, struct ct_flows *out);
 /* Makes a TCP connection count as established, also if conntrack has seen none of its packets. */
-int ct_establish(struct nfnl *l, const struct ct_flow *f) MESH_MUST_CHECK;
+[[nodiscard]] int ct_establish(struct nfnl *l, const struct ct_flow *f);
 /* Its next packet begins a new connection. One that is gone is fine. */
-int ct_forget(struct nfnl *l, const struct ct_flow *f) MESH_MUST_CHECK;
+[[nodiscard]] int ct_forget(struct nfnl *l, const struct ct_flow *f);
 /* Once this TCP connection has ended, a SYN replaces it, whoever has reset it. One that is gone is fine. */
-int ct_allow_reopen(struct nfnl *l, const struct ct_flow *f) MESH_MUST_CHECK;
+[[nodiscard]] int ct_allow_reopen(struct nfnl *l, const struct ct_flow *f);
 /*
  * After ct_forget() of a flow whose destination address alone was translated: its answers are still translated. Its
  * client's packets do not find the entry, which has their direction in this zone.
  */
 #define CT_ZONE_ANSWERS 0x6d61
-int ct_await_answers(struct nfnl *l, const struct ct_flow *f, uint32_t seconds) MESH_MUST_CHECK;
+[[nodiscard]] int ct_await_answers(struct nfnl *l, const struct ct_flow *f, uint32_t seconds);
 /* One that is gone is fine. */
-int ct_set_mark(struct nfnl *l, const struct ct_flow *f, uint32_t mark) MESH_MUST_CHECK;
+[[nodiscard]] int ct_set_mark(struct nfnl *l, const struct ct_flow *f, uint32_t mark);
 
 /* The nfnl_fn of a dump; arg: struct ct_flows. */
 void ct_take(void *arg, int type, const void *p, size_t n);

@@ -17,7 +17,7 @@ struct fdb_device {
 	struct ip_addr source; /* of outer headers; none: the kernel chooses */
 };
 /* The new device is down, learns nothing, and sends without a checksum. */
-int fdb_device_add(struct mnl_socket *s, const struct fdb_device *d) MESH_MUST_CHECK;
+[[nodiscard]] int fdb_device_add(struct mnl_socket *s, const struct fdb_device *d);
 
 struct fdb_remote {
 	struct ip_addr node;
@@ -25,6 +25,6 @@ struct fdb_remote {
 	uint32_t port;
 };
 /* With to NULL, the entry is deleted. */
-int fdb_set(struct mnl_socket *s, int ifindex, const uint8_t mac[6], const struct fdb_remote *to) MESH_MUST_CHECK;
+[[nodiscard]] int fdb_set(struct mnl_socket *s, int ifindex, const uint8_t mac[6], const struct fdb_remote *to);
 /* Returns the number of the device's entries. */
-int fdb_count(struct mnl_socket *s, int ifindex) MESH_MUST_CHECK;
+[[nodiscard]] int fdb_count(struct mnl_socket *s, int ifindex);

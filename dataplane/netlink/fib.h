@@ -11,7 +11,7 @@
 
 struct fib;
 
-int fib_open(struct fib **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int fib_open(struct fib **out, struct mesh_err *err);
 void fib_close(struct fib *f); /* NULL is fine */
 
 struct fib_route {

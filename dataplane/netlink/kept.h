@@ -23,4 +23,4 @@ void kern_keep_in(struct kern *k, struct map *all);
 /* all may be NULL. */
 void kept_note(struct map *all, const struct kept *what, bool set);
 /* Restores what is missing on the links whose names begin with mark, and forgets all else. Returns how much, or an error. */
-int kept_restore(struct map *all, struct kern *k, const struct kern_links *links, const char *mark) MESH_MUST_CHECK;
+[[nodiscard]] int kept_restore(struct map *all, struct kern *k, const struct kern_links *links, const char *mark);

@@ -16,7 +16,7 @@
 
 struct kern;
 
-int kern_open(struct kern **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int kern_open(struct kern **out, struct mesh_err *err);
 void kern_close(struct kern *k);
 
 struct kern_link {
@@ -55,14 +55,14 @@ struct kern_routes VEC(struct kern_route);
 struct kern_neighs VEC(struct kern_neigh);
 
 /* Dumps; out must be zeroed, vec_fini it. Routes of the main table; permanent neighbours. */
-int kern_links(struct kern *k, struct kern_links *out) MESH_MUST_CHECK;
-int kern_addrs(struct kern *k, struct kern_addrs *out) MESH_MUST_CHECK;
-int kern_routes(struct kern *k, struct kern_routes *out) MESH_MUST_CHECK;
+[[nodiscard]] int kern_links(struct kern *k, struct kern_links *out);
+[[nodiscard]] int kern_addrs(struct kern *k, struct kern_addrs *out);
+[[nodiscard]] int kern_routes(struct kern *k, struct kern_routes *out);
 /* The same with the routes of the type "local" in the local table, and those without a link, in one dump. */
-int kern_routes_with_local(struct kern *k, struct kern_routes *out) MESH_MUST_CHECK;
-int kern_neighs(struct kern *k, struct kern_neighs *out) MESH_MUST_CHECK;
+[[nodiscard]] int kern_routes_with_local(struct kern *k, struct kern_routes *out);
+[[nodiscard]] int kern_neighs(struct kern *k, struct kern_neighs *out);
 /* -ENODEV when there is none of that name. */
-int kern_link_get(struct kern *k, const char *name, struct kern_link *out) MESH_MUST_CHECK;
+[[nodiscard]] int kern_link_get(struct kern *k, const char *name, struct kern_link *out);
 
 /* One message of a dump of routes, whole but foreign: false for what kern_routes_with_local leaves out. Pure. */
 struct nlmsghdr;
@@ -75,54 +75,53 @@ struct kern_veth {
 	int peer_ns; /* namespace fd */
 };
 /* Both ends down. */
-int kern_veth_add(struct kern *k, const struct kern_veth *v) MESH_MUST_CHECK;
+[[nodiscard]] int kern_veth_add(struct kern *k, const struct kern_veth *v);
 /* Conntrack makes an entry for each source port of tunnel packets. These are enough to spread them over queues. */
 #define VXLAN_SOURCE_FIRST 49152
 #define VXLAN_SOURCES 256
 /* Collect-metadata ("external") device, down. */
-int kern_vxlan_add(struct kern *k, const char *name, uint16_t port) MESH_MUST_CHECK;
+[[nodiscard]] int kern_vxlan_add(struct kern *k, const char *name, uint16_t port);
 /* Down, without a key. */
-int kern_wireguard_add(struct kern *k, const char *name) MESH_MUST_CHECK;
+[[nodiscard]] int kern_wireguard_add(struct kern *k, const char *name);
 /* A text that the kernel keeps with a device, its alias. Read: "" without one. */
 #define KERN_NOTE_MAX 128
-int kern_note_set(struct kern *k, int ifindex, const char *text) MESH_MUST_CHECK;
-int kern_note_get(struct kern *k, int ifindex, char out[KERN_NOTE_MAX]) MESH_MUST_CHECK;
+[[nodiscard]] int kern_note_set(struct kern *k, int ifindex, const char *text);
+[[nodiscard]] int kern_note_get(struct kern *k, int ifindex, char out[KERN_NOTE_MAX]);
 /* mtu 0: as it is. */
-int kern_link_up(struct kern *k, int ifindex, uint32_t mtu) MESH_MUST_CHECK;
+[[nodiscard]] int kern_link_up(struct kern *k, int ifindex, uint32_t mtu);
 struct kern_setting {
 	int key; /* IPV4_DEVCONF_* of linux/ip.h, what /proc/sys/net/ipv4/conf/DEVICE has */
 	uint32_t value;
 };
 /* The same with settings. A path below /proc/sys/net takes the longer to open the more namespaces there are. */
-int kern_link_up_with(struct kern *k, int ifindex, uint32_t mtu, const struct kern_setting *s,
-                      size_t n) MESH_MUST_CHECK;
+[[nodiscard]] int kern_link_up_with(struct kern *k, int ifindex, uint32_t mtu, const struct kern_setting *s, size_t n);
 /*
  * Deletes all of them with one grace period of the kernel (a single deletion takes 30 ms, so does a
  * hundred): they are put into a link group of their own, and the group is deleted.
  */
-int kern_links_del(struct kern *k, const int *ifindex, size_t n) MESH_MUST_CHECK;
+[[nodiscard]] int kern_links_del(struct kern *k, const int *ifindex, size_t n);
 
-int kern_addr_set(struct kern *k, int ifindex, const struct ip_addr *ip, unsigned prefix) MESH_MUST_CHECK;
+[[nodiscard]] int kern_addr_set(struct kern *k, int ifindex, const struct ip_addr *ip, unsigned prefix);
 /* The same for IPv6, without a route to the address's subnet. */
-int kern_addr_set_alone(struct kern *k, int ifindex, const struct ip_addr *ip, unsigned prefix) MESH_MUST_CHECK;
+[[nodiscard]] int kern_addr_set_alone(struct kern *k, int ifindex, const struct ip_addr *ip, unsigned prefix);
 /* An IPv6 address that the machine's own connections use only when there is no other. */
-int kern_addr_set_last(struct kern *k, int ifindex, const struct ip_addr *ip) MESH_MUST_CHECK;
+[[nodiscard]] int kern_addr_set_last(struct kern *k, int ifindex, const struct ip_addr *ip);
 /* Adds or deletes a single address. One of IPv4 has the scope host: the machine sends nothing from it by itself. */
-int kern_host_addr(struct kern *k, int ifindex, const struct ip_addr *ip, bool add) MESH_MUST_CHECK;
+[[nodiscard]] int kern_host_addr(struct kern *k, int ifindex, const struct ip_addr *ip, bool add);
 /* via NULL: on link. dst with prefix 0 is the default route. protocol marks whose it is. */
-int kern_route_set(struct kern *k, const struct kern_route *r) MESH_MUST_CHECK;
-int kern_route_del(struct kern *k, const struct kern_route *r) MESH_MUST_CHECK;
+[[nodiscard]] int kern_route_set(struct kern *k, const struct kern_route *r);
+[[nodiscard]] int kern_route_del(struct kern *k, const struct kern_route *r);
 /* Lets packets that come in by the device be for ::1, once they are translated. */
-int kern_loopback6_by(struct kern *k, int ifindex) MESH_MUST_CHECK;
+[[nodiscard]] int kern_loopback6_by(struct kern *k, int ifindex);
 /* A route through a collect-metadata device: r (its via is used) with the tunnel's id and ends. */
-int kern_route_tunnel_set(struct kern *k, const struct kern_route *r, uint32_t vni, const struct ip_addr *from,
-                          const struct ip_addr *to) MESH_MUST_CHECK;
-int kern_link_mac(struct kern *k, int ifindex, const uint8_t mac[6]) MESH_MUST_CHECK;
-int kern_neigh_set(struct kern *k, const struct kern_neigh *n) MESH_MUST_CHECK;
-int kern_neigh_del(struct kern *k, const struct kern_neigh *n) MESH_MUST_CHECK;
+[[nodiscard]] int kern_route_tunnel_set(struct kern *k, const struct kern_route *r, uint32_t vni,
+                                        const struct ip_addr *from, const struct ip_addr *to);
+[[nodiscard]] int kern_link_mac(struct kern *k, int ifindex, const uint8_t mac[6]);
+[[nodiscard]] int kern_neigh_set(struct kern *k, const struct kern_neigh *n);
+[[nodiscard]] int kern_neigh_del(struct kern *k, const struct kern_neigh *n);
 
 /* A non-blocking socket that wakes when links, addresses, routes or forwarding change; -errno. */
-int kern_monitor_open(struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int kern_monitor_open(struct mesh_err *err);
 /*
  * Reads what is there. True when something changed that is not our own doing: links not named mark* (or the end of one
  * that keep names, a list that NULL ends), addresses, routes of other protocols (of IPv6 the local ones), forwarding turned off; or when messages

@@ -27,7 +27,7 @@ struct legacy_table {
 };
 void legacy_table_fini(struct legacy_table *t);
 /* -ENOENT: this namespace has no such table. */
-int legacy_read(bool six, const char *name, struct legacy_table *out) MESH_MUST_CHECK;
+[[nodiscard]] int legacy_read(bool six, const char *name, struct legacy_table *out);
 
 #define LEGACY_VERDICT(code) (-(code) - 1) /* of NF_ACCEPT or NF_DROP */
 struct legacy_entry {
@@ -43,7 +43,7 @@ struct legacy_entry {
 bool legacy_entry_get(const struct legacy_table *t, size_t at, struct legacy_entry *out);
 
 /* Takes the lock of iptables, and returns its descriptor. -EAGAIN: somebody has it. */
-int legacy_lock(void) MESH_MUST_CHECK;
+[[nodiscard]] int legacy_lock(void);
 /* "-o OUT", or with a comment "-m mark --mark MARK/MASK -m comment --comment COMMENT". */
 struct legacy_rule {
 	const char *out, *comment;
@@ -54,8 +54,8 @@ struct legacy_rule {
  * Writes t back to the kernel with a rule before the entry at an offset of a built-in chain, or without the entry
  * there. Counters are kept. The caller has had the lock since it read t.
  */
-int legacy_insert(const struct legacy_table *t, size_t at, const struct legacy_rule *r) MESH_MUST_CHECK;
-int legacy_delete(const struct legacy_table *t, size_t at) MESH_MUST_CHECK;
+[[nodiscard]] int legacy_insert(const struct legacy_table *t, size_t at, const struct legacy_rule *r);
+[[nodiscard]] int legacy_delete(const struct legacy_table *t, size_t at);
 
 /* Has this namespace a table of that name? */
 bool legacy_has(bool six, const char *table);

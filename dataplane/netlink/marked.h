@@ -13,8 +13,8 @@
 #define MARKED_MASK 0xff000000u
 
 /* Packets with this mark in the bits of MARKED_MASK leave by the device. */
-int marked_set(uint32_t mark, int ifindex) MESH_MUST_CHECK;
+[[nodiscard]] int marked_set(uint32_t mark, int ifindex);
 /* The route goes with its device. It is no error if there is no rule. */
-int marked_del(uint32_t mark) MESH_MUST_CHECK;
+[[nodiscard]] int marked_del(uint32_t mark);
 /* Adds the rule again if it is gone: systemd-networkd removes the rules of others. */
-int marked_keep(uint32_t mark) MESH_MUST_CHECK;
+[[nodiscard]] int marked_keep(uint32_t mark);

@@ -9,7 +9,7 @@
 #include "base/net/ip_addr.h"
 
 struct nat_link;
-int nat_link_open(struct nat_link **out) MESH_MUST_CHECK;
+[[nodiscard]] int nat_link_open(struct nat_link **out);
 void nat_link_close(struct nat_link *l);
 
 struct nat_device {
@@ -23,18 +23,18 @@ struct nat_device {
  * Down. It sends without a checksum, from port or from the one before: no range of source ports means a single port to
  * all versions of Linux.
  */
-int nat_link_add(struct nat_link *l, const struct nat_device *d) MESH_MUST_CHECK;
+[[nodiscard]] int nat_link_add(struct nat_link *l, const struct nat_device *d);
 /* Makes the device copy DSCP to its outer header, also one that is in use. */
-int nat_link_inherit_dscp(struct nat_link *l, int ifindex) MESH_MUST_CHECK;
+[[nodiscard]] int nat_link_inherit_dscp(struct nat_link *l, int ifindex);
 
 /* Frames to mac go to this address and port. to NULL: nowhere. */
-int nat_link_place(struct nat_link *l, int ifindex, const uint8_t mac[6], const struct ip_addr *to,
-                   uint16_t port) MESH_MUST_CHECK;
+[[nodiscard]] int nat_link_place(struct nat_link *l, int ifindex, const uint8_t mac[6], const struct ip_addr *to,
+                                 uint16_t port);
 /* Packets to node go to mac. NULL: nowhere. */
-int nat_link_neighbour(struct nat_link *l, int ifindex, const struct ip_addr *node, const uint8_t *mac) MESH_MUST_CHECK;
+[[nodiscard]] int nat_link_neighbour(struct nat_link *l, int ifindex, const struct ip_addr *node, const uint8_t *mac);
 /* A route of the table. source NULL: it is deleted. */
-int nat_link_route(struct nat_link *l, int ifindex, const struct ip_addr *to, unsigned prefix,
-                   const struct ip_addr *source) MESH_MUST_CHECK;
+[[nodiscard]] int nat_link_route(struct nat_link *l, int ifindex, const struct ip_addr *to, unsigned prefix,
+                                 const struct ip_addr *source);
 
 /* Chooses the table for packets from or to a range, or else for those of this host to ports of a protocol. */
 struct nat_rule {
@@ -43,6 +43,6 @@ struct nat_rule {
 	uint8_t protocol;
 	uint16_t first_port, last_port;
 };
-int nat_link_rule(struct nat_link *l, const struct nat_rule *r) MESH_MUST_CHECK;
+[[nodiscard]] int nat_link_rule(struct nat_link *l, const struct nat_rule *r);
 /* Deletes all rules that choose the table. */
 void nat_link_no_rules(struct nat_link *l);

@@ -13,17 +13,17 @@
 #include "base/core/err.h"
 
 /* The namespace pid lives in; an fd or -errno. */
-int netns_open(pid_t pid, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int netns_open(pid_t pid, struct mesh_err *err);
 /* Moves the thread into ns and returns an fd of the namespace it came from, or -errno. */
-int netns_enter(int ns, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int netns_enter(int ns, struct mesh_err *err);
 /* Back again; closes prev. Aborts when that fails: the thread would go on in a stranger's network. */
 void netns_leave(int prev);
 /* Is ns the namespace the thread is in? */
 bool netns_is_current(int ns);
 
 /* "net/ipv4/ip_forward" of the namespace the thread is in. Writes only when the value differs. */
-int sysctl_set(const char *path, const char *value) MESH_MUST_CHECK;
+[[nodiscard]] int sysctl_set(const char *path, const char *value);
 /* The same for a path relative to the directory dir, a descriptor, and without reading the old value. */
-int sysctl_put(int dir, const char *path, const char *value) MESH_MUST_CHECK;
+[[nodiscard]] int sysctl_put(int dir, const char *path, const char *value);
 /* Trims the newline. */
-int sysctl_get(const char *path, char *out, size_t n) MESH_MUST_CHECK;
+[[nodiscard]] int sysctl_get(const char *path, char *out, size_t n);

@@ -18,17 +18,17 @@ enum fw_protocols { FW_IPV4 = 1, FW_IPV6 = 2 };
 
 struct nfnl;
 
-int nfnl_open(struct nfnl **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int nfnl_open(struct nfnl **out, struct mesh_err *err);
 /* NULL is fine. */
 void nfnl_close(struct nfnl *l);
 
 /* A non-blocking socket that wakes when the nftables ruleset changes, or -errno. nfnl_monitor_drain empties it. */
-int nfnl_monitor_open(void) MESH_MUST_CHECK;
+[[nodiscard]] int nfnl_monitor_open(void);
 void nfnl_monitor_drain(int fd);
 /* While it is paused, it misses all changes, and the kernel writes no messages for it. */
 void nfnl_monitor_pause(int fd, bool pause);
 /* The same kind of socket for the events of packets that nftables traces. */
-int nfnl_trace_open(void) MESH_MUST_CHECK;
+[[nodiscard]] int nfnl_trace_open(void);
 
 #define NFNL_REQUEST_MAX 512
 /* Begins a request of IPv4 in buf, NFNL_REQUEST_MAX bytes, aligned as netlink is. */
@@ -37,20 +37,20 @@ struct nlmsghdr *nfnl_request(struct nfnl *l, void *buf, int subsystem, int type
 void nfnl_six(struct nlmsghdr *request);
 void nfnl_family(struct nlmsghdr *request, int family);
 /* The same for generic netlink. genl_open: MESH_E_NOT_FOUND when the kernel has no such family. */
-int genl_open(const char *family, struct nfnl **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int genl_open(const char *family, struct nfnl **out, struct mesh_err *err);
 struct nlmsghdr *genl_request(struct nfnl *l, void *buf, uint8_t cmd, int flags);
 /* Gets one message of an answer: its type within the subsystem, and n bytes of attributes at p. */
 typedef void (*nfnl_fn)(void *arg, int type, const void *p, size_t n);
 /* Sends h and reads the whole answer. -EINTR: objects changed while they were listed. */
-int nfnl_talk(struct nfnl *l, const struct nlmsghdr *h, nfnl_fn fn, void *arg) MESH_MUST_CHECK;
+[[nodiscard]] int nfnl_talk(struct nfnl *l, const struct nlmsghdr *h, nfnl_fn fn, void *arg);
 /* Reads about the first thousand objects of a dump of netfilter. Those of a hash table are a random sample. */
-int nfnl_sample(const struct nlmsghdr *h, nfnl_fn fn, void *arg) MESH_MUST_CHECK;
+[[nodiscard]] int nfnl_sample(const struct nlmsghdr *h, nfnl_fn fn, void *arg);
 
 /* Reserves n sequence numbers for nfnl_send, and returns the first. */
 uint32_t nfnl_take_seqs(struct nfnl *l, uint32_t n);
 /* Sends n bytes of messages in one datagram. fn gets each datagram that the kernel has answered when that returns. */
-int nfnl_send(struct nfnl *l, const void *p, size_t n, void (*fn)(void *arg, const void *p, size_t n),
-              void *arg) MESH_MUST_CHECK;
+[[nodiscard]] int nfnl_send(struct nfnl *l, const void *p, size_t n, void (*fn)(void *arg, const void *p, size_t n),
+                            void *arg);
 
 /* What answers seq. */
 struct nfnl_answer {
@@ -61,10 +61,10 @@ struct nfnl_answer {
 	bool torn; /* out: what was dumped changed meanwhile */
 };
 /* One datagram of it, foreign bytes. 1: more is to come, 0: that was the end, else an error. Pure. */
-int nfnl_decode(const void *p, size_t n, struct nfnl_answer *a) MESH_MUST_CHECK;
+[[nodiscard]] int nfnl_decode(const void *p, size_t n, struct nfnl_answer *a);
 /* These are the two halves of nfnl_talk. nfnl_receive reads one datagram, and returns what nfnl_decode does. */
-int nfnl_ask(struct nfnl *l, const struct nlmsghdr *h) MESH_MUST_CHECK;
-int nfnl_receive(struct nfnl *l, struct nfnl_answer *a) MESH_MUST_CHECK;
+[[nodiscard]] int nfnl_ask(struct nfnl *l, const struct nlmsghdr *h);
+[[nodiscard]] int nfnl_receive(struct nfnl *l, struct nfnl_answer *a);
 
 /* Is there a whole message among left bytes? (libmnl's own test takes a length beyond 2 GiB for a negative one.) */
 static inline bool nfnl_ok(const struct nlmsghdr *h, int left)

@@ -43,7 +43,7 @@ struct policy_tunnel {
 	struct ip_addr from;
 	struct ip_addr gateway[2]; /* IPv4, IPv6 */
 };
-int policy_routes_set(const struct policy_routes *want, const struct policy_tunnel *t) MESH_MUST_CHECK;
+[[nodiscard]] int policy_routes_set(const struct policy_routes *want, const struct policy_tunnel *t);
 /* Has the kernel each rule, and a route to each destination? */
 bool policy_routes_stand(const struct policy_routes *want);
 

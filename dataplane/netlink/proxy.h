@@ -9,4 +9,4 @@
 #include "base/net/ip_addr.h"
 
 /* Afterwards these, on this link, are all entries that are marked with protocol. */
-int proxy_set(int ifindex, uint8_t protocol, const struct ip_addrs *want, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int proxy_set(int ifindex, uint8_t protocol, const struct ip_addrs *want, struct mesh_err *err);

@@ -10,4 +10,4 @@
 #include "dataplane/report/queues.h"
 
 /* Idempotent. A rate of 0 removes the queue; another one keeps its packets and counters. */
-int queues_set(int ns, const uint64_t bits_per_s[DP_DIRECTION_MAX], struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int queues_set(int ns, const uint64_t bits_per_s[DP_DIRECTION_MAX], struct mesh_err *err);

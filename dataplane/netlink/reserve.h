@@ -35,10 +35,10 @@ static inline void port_set_put(struct port_set *s, unsigned port, bool in)
 /* The longest text: every second port. */
 #define PORT_SET_TEXT_MAX (8 * 32768)
 /* "8080,9000-9010"; MESH_E_INVALID. */
-int port_set_parse(const char *text, struct port_set *out) MESH_MUST_CHECK;
+[[nodiscard]] int port_set_parse(const char *text, struct port_set *out);
 void port_set_format(const struct port_set *s, struct buf *out);
 
 /* Makes want reserved beside what others reserved. ours is what we added so far; updated. */
-int reserve_apply(struct port_set *ours, const struct port_set *want) MESH_MUST_CHECK;
+[[nodiscard]] int reserve_apply(struct port_set *ours, const struct port_set *want);
 /* The same, but it reads the kernel's list even if the ports are those of the last call. */
-int reserve_keep(struct port_set *ours, const struct port_set *want) MESH_MUST_CHECK;
+[[nodiscard]] int reserve_keep(struct port_set *ours, const struct port_set *want);

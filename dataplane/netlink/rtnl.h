@@ -19,6 +19,6 @@ struct rtnl_request {
 /* Begins a request in room, with its family's header of n bytes. It asks for an acknowledgement. */
 struct nlmsghdr *rtnl_request(struct rtnl_request *room, int type, int flags, const void *head, size_t n);
 /* Sends h, and passes each message of the answer to fn, which may be NULL. -errno. */
-int rtnl_talk(struct mnl_socket *s, const struct nlmsghdr *h, mnl_cb_t fn, void *arg) MESH_MUST_CHECK;
+[[nodiscard]] int rtnl_talk(struct mnl_socket *s, const struct nlmsghdr *h, mnl_cb_t fn, void *arg);
 /* Returns the number of objects in a dump, or -errno. */
-int rtnl_count(struct mnl_socket *s, int type, const void *head, size_t n) MESH_MUST_CHECK;
+[[nodiscard]] int rtnl_count(struct mnl_socket *s, int type, const void *head, size_t n);

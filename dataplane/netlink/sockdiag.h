@@ -34,19 +34,19 @@ struct sd_sock {
 struct sd_socks VEC(struct sd_sock);
 
 /* In the namespace of the calling thread; fd or -errno. */
-int sd_open(struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int sd_open(struct mesh_err *err);
 /* The kernel's number of the namespace of fd, as programs see it (bpf_get_netns_cookie); 0: it does not tell. */
 uint64_t sd_netns(int fd);
 /* Appends every socket of protocol whose state is in states (bits 1 << TCP_*). */
-int sd_dump(int fd, uint8_t protocol, uint32_t states, struct sd_socks *out) MESH_MUST_CHECK;
+[[nodiscard]] int sd_dump(int fd, uint8_t protocol, uint32_t states, struct sd_socks *out);
 /*
  * Finds the TCP socket that would get a packet from peer to local, without a walk: a connection, or else a listener. With
  * peer NULL, only a listener. -ENOENT: there is none.
  */
-int sd_find(int fd, const struct ip_addr *local, uint16_t port, const struct ip_addr *peer, uint16_t peer_port,
-            struct sd_sock *out) MESH_MUST_CHECK;
+[[nodiscard]] int sd_find(int fd, const struct ip_addr *local, uint16_t port, const struct ip_addr *peer,
+                          uint16_t peer_port, struct sd_sock *out);
 /* Appends the open TCP connections, with more about each. */
-int sd_dump_open(int fd, struct sd_socks *out) MESH_MUST_CHECK;
+[[nodiscard]] int sd_dump_open(int fd, struct sd_socks *out);
 /* How many sockets of a protocol the namespace of process pid has; -1: unknown. Closed and TIME_WAIT ones do not count. */
 struct sd_inuse {
 	int tcp, udp;
@@ -60,14 +60,14 @@ bool sd_connected(int fd, int tcp);
 /* The TCP resets that the namespace of process pid has sent; 0: unknown. */
 uint64_t sd_resets(pid_t pid);
 /* Listening TCP sockets and bound, unconnected UDP ones. */
-int sd_listening(int fd, struct sd_socks *out) MESH_MUST_CHECK;
+[[nodiscard]] int sd_listening(int fd, struct sd_socks *out);
 /* Is there a socket of the protocol on port among the listening ones? */
 bool sd_listens(const struct sd_socks *listening, int protocol, uint16_t port);
 /*
  * Aborts a socket of the namespace: its owner gets ECONNABORTED. MESH_E_UNSUPPORTED on a kernel without
  * CONFIG_INET_DIAG_DESTROY; -ENOENT when it is gone already.
  */
-int sd_destroy(int fd, const struct sd_sock *s) MESH_MUST_CHECK;
+[[nodiscard]] int sd_destroy(int fd, const struct sd_sock *s);
 /* The kernel's own number of a socket, as programs see it (bpf_get_socket_cookie). */
 uint64_t sd_cookie(const struct sd_sock *s);
 /* Does a packet to ip:port reach this listening socket? */

@@ -25,6 +25,6 @@ struct source {
 	uint32_t precedence;
 };
 /* Removes the rules of devices that are gone, too. */
-int source_routes(int ns, const struct source *s, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int source_routes(int ns, const struct source *s, struct mesh_err *err);
 /* The same for a macvlan or ipvlan device, which is a way out by both protocols. Without a gateway, all is on the link. */
-int source_routes_lan(int ns, const struct source *s, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int source_routes_lan(int ns, const struct source *s, struct mesh_err *err);

@@ -29,21 +29,21 @@ struct wg_device {
 
 struct nfnl;
 /* To be closed with nfnl_close. MESH_E_UNSUPPORTED: the kernel has no WireGuard. Loads its module. */
-int wg_open(struct nfnl **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int wg_open(struct nfnl **out, struct mesh_err *err);
 /* out must be zeroed; vec_fini its peers. */
-int wg_read(struct nfnl *l, int ifindex, struct wg_device *out) MESH_MUST_CHECK;
+[[nodiscard]] int wg_read(struct nfnl *l, int ifindex, struct wg_device *out);
 /*
  * A new key, and the UDP port on which the device listens while it is up. Its peers have to agree on new sessions before
  * it sends them anything; what they send with the old ones still comes in.
  */
-int wg_set_key(struct nfnl *l, int ifindex, uint16_t port) MESH_MUST_CHECK;
+[[nodiscard]] int wg_set_key(struct nfnl *l, int ifindex, uint16_t port);
 /* What was another peer's address becomes this one's. */
-int wg_set_peer(struct nfnl *l, int ifindex, const struct wg_peer *p) MESH_MUST_CHECK;
-int wg_del_peer(struct nfnl *l, int ifindex, const struct wg_peer *p) MESH_MUST_CHECK;
+[[nodiscard]] int wg_set_peer(struct nfnl *l, int ifindex, const struct wg_peer *p);
+[[nodiscard]] int wg_del_peer(struct nfnl *l, int ifindex, const struct wg_peer *p);
 /* Sends the peer an empty packet. If there is no session with it, the device first tries to agree on one. */
-int wg_call_peer(struct nfnl *l, int ifindex, const struct wg_peer *p) MESH_MUST_CHECK;
+[[nodiscard]] int wg_call_peer(struct nfnl *l, int ifindex, const struct wg_peer *p);
 /* Packets come out of the device one by one, as they were sent. */
-int wg_merge_nothing(const char *name) MESH_MUST_CHECK;
+[[nodiscard]] int wg_merge_nothing(const char *name);
 
 /* ---- pure ---- */
 

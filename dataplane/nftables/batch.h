@@ -21,7 +21,7 @@ void batch_fini(struct batch *b);
 /* Begins a message, NFT_MSG_*. The caller adds BATCH_MESSAGE_MAX bytes at most, before it begins the next. */
 struct nlmsghdr *batch_add(struct batch *b, int family, int type, int flags);
 /* Sends the messages; only batch_fini may follow. -errno; *refused (nullable) is that message's number, or 0. */
-int batch_commit(struct batch *b, struct nfnl *l, uint32_t *refused) MESH_MUST_CHECK;
+[[nodiscard]] int batch_commit(struct batch *b, struct nfnl *l, uint32_t *refused);
 
 /* The kernel's answers to a transaction whose messages have the sequence numbers after first, up to last. */
 struct batch_answers {

@@ -26,10 +26,10 @@ struct compiled {
 void compiled_fini(struct compiled *c);
 
 /* The caller frees out, also after an error. */
-int compile(struct compiler *c, const char *text, struct compiled *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int compile(struct compiler *c, const char *text, struct compiled *out, struct mesh_err *err);
 /* Compiles text and commits it. err has the line that the kernel refused. */
-int compile_run(struct compiler *c, struct nfnl *l, const char *text, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int compile_run(struct compiler *c, struct nfnl *l, const char *text, struct mesh_err *err);
 /* The same for a text that declares all sets that it names. */
-int compile_once(struct nfnl *l, const char *text, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int compile_once(struct nfnl *l, const char *text, struct mesh_err *err);
 /* How many texts this process has committed. Each that changed something has raised the ruleset's generation by one. */
 uint32_t compile_commits(void);

@@ -12,4 +12,4 @@
 #define SHARED_CHAIN "FORWARD"
 
 /* The ruleset's generation, which every change raises. */
-int foreign_generation(struct nfnl *l, uint32_t *out) MESH_MUST_CHECK;
+[[nodiscard]] int foreign_generation(struct nfnl *l, uint32_t *out);

@@ -36,19 +36,19 @@ static inline void nft_tasks_fini(struct nft_tasks *t)
 }
 
 /* Keeps one socket: closing one waits until the kernel has freed what earlier transactions replaced (20 ms). */
-int nft_open(const char *mark, struct nft **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int nft_open(const char *mark, struct nft **out, struct mesh_err *err);
 /* The table stays. NULL is fine. */
 void nft_close(struct nft *n);
 
 /* Replaces the tables. */
-int nft_apply(struct nft *n, const struct nft_tasks *tasks, const struct source_ranges *sources,
-              struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int nft_apply(struct nft *n, const struct nft_tasks *tasks, const struct source_ranges *sources,
+                            struct mesh_err *err);
 /* Changes only the source ports that masquerading gives. */
-int nft_set_sources(struct nft *n, const struct source_ranges *sources, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int nft_set_sources(struct nft *n, const struct source_ranges *sources, struct mesh_err *err);
 /* Changes only the addresses, in a table that nft_apply made. */
-int nft_update(struct nft *n, const struct nft_tasks *add, const struct nft_tasks *del,
-               struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int nft_update(struct nft *n, const struct nft_tasks *add, const struct nft_tasks *del,
+                             struct mesh_err *err);
 /* Are the tables as nft_apply would make them? */
 bool nft_stands(struct nft *n, const struct nft_tasks *tasks, const struct source_ranges *sources);
 /* A table that is not there is fine. */
-int nft_remove(struct nft *n, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int nft_remove(struct nft *n, struct mesh_err *err);

@@ -26,21 +26,21 @@ struct nft_found {
 void nft_found_fini(struct nft_found *f);
 
 /* All add to out. six: of table ip6. */
-int nft_read_chains(struct nfnl *l, bool six, const char *table, struct nft_found *out) MESH_MUST_CHECK;
-int nft_read_rules(struct nfnl *l, bool six, const char *table, struct nft_found *out) MESH_MUST_CHECK;
-int nft_read_counters(struct nfnl *l, bool six, const char *table, struct nft_found *out) MESH_MUST_CHECK;
-int nft_read_elems(struct nfnl *l, bool six, const char *table, const char *set, struct nft_found *out) MESH_MUST_CHECK;
+[[nodiscard]] int nft_read_chains(struct nfnl *l, bool six, const char *table, struct nft_found *out);
+[[nodiscard]] int nft_read_rules(struct nfnl *l, bool six, const char *table, struct nft_found *out);
+[[nodiscard]] int nft_read_counters(struct nfnl *l, bool six, const char *table, struct nft_found *out);
+[[nodiscard]] int nft_read_elems(struct nfnl *l, bool six, const char *table, const char *set, struct nft_found *out);
 /* Adds the chains and rules of a table netdev. */
-int nft_read_netdev(struct nfnl *l, const char *table, struct nft_found *out) MESH_MUST_CHECK;
-int nft_read_netdev_counters(struct nfnl *l, const char *table, struct nft_found *out) MESH_MUST_CHECK;
+[[nodiscard]] int nft_read_netdev(struct nfnl *l, const char *table, struct nft_found *out);
+[[nodiscard]] int nft_read_netdev_counters(struct nfnl *l, const char *table, struct nft_found *out);
 /* Adds the elements of a set to elems, as struct rules has them. MESH_E_PROTOCOL: one is not of this type. */
-int nft_read_listed(struct nfnl *l, bool six, const char *table, const char *set, const struct set_type *type,
-                    struct map *elems) MESH_MUST_CHECK;
+[[nodiscard]] int nft_read_listed(struct nfnl *l, bool six, const char *table, const char *set,
+                                  const struct set_type *type, struct map *elems);
 /* Adds one counter. */
-int nft_read_counter(struct nfnl *l, bool six, const char *table, const char *name,
-                     struct nft_found *out) MESH_MUST_CHECK;
+[[nodiscard]] int nft_read_counter(struct nfnl *l, bool six, const char *table, const char *name,
+                                   struct nft_found *out);
 /* -EOPNOTSUPP: the kernel does not tell, as before Linux 6.16. */
-int nft_count_elems(struct nfnl *l, bool six, const char *table, const char *set, uint32_t *out) MESH_MUST_CHECK;
+[[nodiscard]] int nft_count_elems(struct nfnl *l, bool six, const char *table, const char *set, uint32_t *out);
 /* An element of a map of flows. */
 struct nft_entry {
 	uint8_t key[16];
@@ -48,8 +48,8 @@ struct nft_entry {
 };
 struct nft_entries VEC(struct nft_entry);
 /* Appends a random sample of a map's elements. */
-int nft_sample_entries(struct nfnl *l, bool six, const char *table, const char *map,
-                       struct nft_entries *out) MESH_MUST_CHECK;
+[[nodiscard]] int nft_sample_entries(struct nfnl *l, bool six, const char *table, const char *map,
+                                     struct nft_entries *out);
 
 /* The nfnl_fn of these dumps. */
 struct nft_reading {

@@ -12,8 +12,8 @@
 #include "dataplane/state/state.h"
 
 /* TCP and UDP to addr:port go to addr:to, and what answers from there seems to come from port. IPv4. */
-int nft_redirect(const char *mark, const struct ip_addr *addr, uint16_t port, uint16_t to,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int nft_redirect(const char *mark, const struct ip_addr *addr, uint16_t port, uint16_t to,
+                               struct mesh_err *err);
 
 struct nft_diversion {
 	const char *table;            /* of family ip6 */
@@ -27,4 +27,4 @@ struct nft_diversion {
  * Gives packets for those addresses and ports to other sockets, unchanged (tproxy). Connections that other sockets have
  * already keep them. Replaces the table; without ports there is none.
  */
-int nft_divert(const struct nft_diversion *x, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int nft_divert(const struct nft_diversion *x, struct mesh_err *err);

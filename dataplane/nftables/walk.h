@@ -17,7 +17,7 @@ struct nft_map {
 struct nft_walk;
 
 /* Begins to read the first piece. */
-int nft_walk_open(const struct nft_map *map, struct nft_walk **out) MESH_MUST_CHECK;
+[[nodiscard]] int nft_walk_open(const struct nft_map *map, struct nft_walk **out);
 /* NULL is fine. */
 void nft_walk_close(struct nft_walk *w);
 
@@ -29,4 +29,4 @@ void nft_walk_resume(struct nft_walk *w);
 
 #define NFT_DELETE_MAX 1024
 /* Deletes up to NFT_DELETE_MAX entries. If one is gone already, it deletes none and returns -ENOENT. */
-int nft_delete_entries(struct nfnl *l, const struct nft_map *map, const struct nft_entry *v, size_t n) MESH_MUST_CHECK;
+[[nodiscard]] int nft_delete_entries(struct nfnl *l, const struct nft_map *map, const struct nft_entry *v, size_t n);

@@ -19,4 +19,4 @@ bool task_is_secret(const struct node *node, const struct dp_task *t);
  */
 uint32_t mtu_of_task(const struct node *node, const struct dp_task *t, const struct dp_network *net);
 /* Fails for a network with IPv6 whose packets of 1280 bytes would not arrive. */
-int mtu_check(const struct node *node, const struct dp_network *net, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int mtu_check(const struct node *node, const struct dp_network *net, struct mesh_err *err);

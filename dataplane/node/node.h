@@ -98,7 +98,7 @@ void node_report_task(const struct node *node, enum dp_report_kind kind, const t
 void node_report_host(struct node *node);
 
 /* Wakes the loop when fd is readable. */
-int node_watch_fd(const struct node *node, int fd) MESH_MUST_CHECK;
+[[nodiscard]] int node_watch_fd(const struct node *node, int fd);
 /* Wakes the loop now. Any thread. */
 void node_wake(const struct node *node);
 

@@ -30,7 +30,7 @@ struct dump {
 	struct kern_addrs addrs, held;             /* held: those of the cluster */
 	struct kern_routes routes, local, nowhere; /* nowhere: those without a link */
 };
-int dump_read(struct kern *k, struct dump *l) MESH_MUST_CHECK;
+[[nodiscard]] int dump_read(struct kern *k, struct dump *l);
 void dump_fini(struct dump *l);
 /* Returns NULL if there is no such link. */
 const struct kern_link *dump_link(const struct dump *l, int ifindex);

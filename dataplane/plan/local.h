@@ -9,7 +9,7 @@
 #include "dataplane/netlink/kern.h"
 
 /* "172.18.0.0/16", /8 to /29; its first address is the gateway. MESH_E_INVALID. */
-int local_parse(const char *subnet, struct ebpf_network *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int local_parse(const char *subnet, struct ebpf_network *out, struct mesh_err *err);
 /*
  * Replaces n if it overlaps a route of others and another subnet does not. A subnet in which running tasks have
  * addresses stays. own: the protocol of our routes.

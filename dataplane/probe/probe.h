@@ -54,16 +54,16 @@ void probe_put_segment(struct buf *out, const struct prober_config *c, const str
                        uint64_t token);
 
 struct prober;
-int prober_open(const struct prober_config *c, struct prober **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int prober_open(const struct prober_config *c, struct prober **out, struct mesh_err *err);
 void prober_close(struct prober *p); /* NULL is fine */
 /* Readable when there are answers, also to other probers of this node. */
 int prober_fd(const struct prober *p);
 /* 0 or -errno. The packet is never fragmented here: -EMSGSIZE. */
-int prober_send(struct prober *p, const struct ip_addr *node, unsigned size, uint64_t token) MESH_MUST_CHECK;
+[[nodiscard]] int prober_send(struct prober *p, const struct ip_addr *node, unsigned size, uint64_t token);
 /* The token of the next answer. False: there is none. */
 bool prober_read(struct prober *p, uint64_t *token);
 /* Nothing proves the sender of a message. 0 or -errno. */
-int prober_send_message(struct prober *p, const struct ip_addr *node, const void *message, size_t n) MESH_MUST_CHECK;
+[[nodiscard]] int prober_send_message(struct prober *p, const struct ip_addr *node, const void *message, size_t n);
 /* Both return 0 or -errno. */
 int prober_send_offer(struct prober *p, const struct abi_offer *offer, uint64_t token);
 int prober_send_segment(struct prober *p, const struct abi_offer *offer, unsigned size, uint64_t token);

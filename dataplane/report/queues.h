@@ -28,4 +28,4 @@ struct dp_queue {
 	uint64_t drops;      /* packets that have found it full */
 };
 /* Reads the queues in the network namespace of pid. Blocks for some round trips to the kernel. */
-int dp_queues(pid_t pid, struct dp_queue out[DP_DIRECTION_MAX]) MESH_MUST_CHECK;
+[[nodiscard]] int dp_queues(pid_t pid, struct dp_queue out[DP_DIRECTION_MAX]);

@@ -61,7 +61,7 @@ void refusals_add(struct refusals *all, const struct refusal *r, struct refusal_
 /* Forgets what is older than REFUSALS_KEPT_NS. Returns whether there was any. */
 bool refusals_expire(struct refusals *all, int64_t now);
 /* Reads what sch_encode has written into out, which is zeroed. MESH_E_CORRUPT, also beyond a limit; out is empty then. */
-int refusals_decode(const void *p, size_t n, struct refusals *out) MESH_MUST_CHECK;
+[[nodiscard]] int refusals_decode(const void *p, size_t n, struct refusals *out);
 
 /* ---- a window of time ---- */
 

@@ -28,7 +28,7 @@ void dp_filter_fini(struct dp_filter *f);
 bool dp_filter_has_drop(const struct dp_filter *f, int protocol, const struct dp_place *a, const struct dp_place *b);
 
 /* "10.0.0.1", "10.0.0.1:80". MESH_E_INVALID. */
-int dp_place_parse(const char *text, struct dp_place *out) MESH_MUST_CHECK;
+[[nodiscard]] int dp_place_parse(const char *text, struct dp_place *out);
 
 /* One packet at one hook. Texts are static. */
 struct dp_packet {

@@ -5,4 +5,4 @@
 #include "dataplane/netlink/sockdiag.h"
 
 /* As sd_listening, without those of the resolver, of mesh-proxy and of the doctor. */
-int dp_program_listening(int fd, struct sd_socks *out) MESH_MUST_CHECK;
+[[nodiscard]] int dp_program_listening(int fd, struct sd_socks *out);

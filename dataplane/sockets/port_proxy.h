@@ -30,5 +30,6 @@ struct port_proxy {
 };
 
 /* Makes mesh-proxy serve the ports that need it, and no others. */
-int port_proxy_apply(struct port_proxy *have, const struct port_proxy_task *t, const struct dp_ports *published,
-                     const struct sd_socks *listening, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int port_proxy_apply(struct port_proxy *have, const struct port_proxy_task *t,
+                                   const struct dp_ports *published, const struct sd_socks *listening,
+                                   struct mesh_err *err);

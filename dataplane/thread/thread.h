@@ -100,7 +100,7 @@ void cmd_refuse(struct dp *d, struct cmd *c, const char *why);
 /* parts.c. The operations of all parts, in their order. */
 void parts_init(struct dp *d);
 /* Opens the parts before the driver, or those after it. */
-int parts_open(struct dp *d, bool early, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int parts_open(struct dp *d, bool early, struct mesh_err *err);
 void parts_apply(struct dp *d, enum stage stage, struct pass *pass);
 /* Looks at links, addresses and routes, and shows them to the parts and the driver. */
 void parts_observe(struct dp *d);

@@ -11,7 +11,7 @@ struct lan_sockets {
 	int arp;     /* sends all frames, and reads ARP */
 	int adverts; /* -1: the kernel has no IPv6 */
 };
-int lan_open(struct lan_sockets *s, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lan_open(struct lan_sockets *s, struct mesh_err *err);
 /* Both may be -1. */
 void lan_close(struct lan_sockets *s);
 /* A frame that the link does not take is lost like any other. */

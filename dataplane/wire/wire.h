@@ -57,31 +57,31 @@ bool wire_is_veth(const struct wire *w, const struct kern_link *l);
 bool wire_is_own(const struct wire *w, const char *link_name);
 
 /* The VXLAN device, made when absent, up; and the node's sysctls. Returns its ifindex or an error. */
-int wire_node(struct wire *w, uint16_t port, uint32_t mtu, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int wire_node(struct wire *w, uint16_t port, uint32_t mtu, struct mesh_err *err);
 /* Sets those of lo and of the VXLAN device that differ. */
 void wire_sysctls(const struct wire *w);
 /*
  * A veth pair within the node's namespace, made when absent, up. The kernel can route both protocols out of the first
  * end; neither end has an address.
  */
-int wire_pair(struct wire *w, const char *first, const char *second, uint32_t mtu, struct kern_link ends[2],
-              struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int wire_pair(struct wire *w, const char *first, const char *second, uint32_t mtu,
+                            struct kern_link ends[2], struct mesh_err *err);
 /* Makes the device fast_name, up. port: of the tunnels. */
 struct mnl_socket;
-int wire_fast(struct wire *w, struct mnl_socket *rtnl, uint16_t port, const struct ip_addr *source, int *ifindex,
-              struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int wire_fast(struct wire *w, struct mnl_socket *rtnl, uint16_t port, const struct ip_addr *source,
+                            int *ifindex, struct mesh_err *err);
 /* Lets the kernel route IPv6 packets through the VXLAN device, or not. */
 void wire_tunnel6(struct wire *w, bool on);
 /* All interfaces of a task whose namespace is ns. On an error nothing new is left. */
-int wire_task(struct wire *w, int ns, struct wire_iface *ifaces, size_t n, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int wire_task(struct wire *w, int ns, struct wire_iface *ifaces, size_t n, struct mesh_err *err);
 /* Both ends get i->mtu. */
-int wire_set_mtu(struct wire *w, int ns, const struct wire_iface *i, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int wire_set_mtu(struct wire *w, int ns, const struct wire_iface *i, struct mesh_err *err);
 /*
  * Turns IPv6 forwarding on. Devices that learn their routes from routers go on doing so, which the kernel ends otherwise.
  */
-int wire_forward6(struct wire *w) MESH_MUST_CHECK;
+[[nodiscard]] int wire_forward6(struct wire *w);
 /* The host's way to a task: route and neighbour. */
-int wire_route(struct wire *w, const struct wire_iface *i) MESH_MUST_CHECK;
+[[nodiscard]] int wire_route(struct wire *w, const struct wire_iface *i);
 /* The name inside ns of the interface whose host end exists already; false when there is none. */
 bool wire_adopt_name(struct wire *w, int ns, const char *host_name, char out[IFNAMSIZ]);
 /* The address an interface has inside ns already; false when it has none. */

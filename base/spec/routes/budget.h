@@ -10,4 +10,4 @@
 #include "base/core/schema.h"
 
 /* labels have passed md_http_parse. before: the labels that need no check; may be NULL. */
-int door_budget_check(const struct str_map *labels, const struct str_map *before, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int door_budget_check(const struct str_map *labels, const struct str_map *before, struct mesh_err *err);

@@ -13,6 +13,6 @@
 #define HTPASSWD_START_MAX_MS 4000
 
 /* Adds name -> hash. A hash has only letters, digits and "$./+={}". */
-int htpasswd_parse(const struct bytes *text, struct str_map *users, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int htpasswd_parse(const struct bytes *text, struct str_map *users, struct mesh_err *err);
 /* About how long crypt(3) takes for a hash of htpasswd_parse; 0: it does not know the kind. */
 unsigned htpasswd_crypt_ms(const char *hash);

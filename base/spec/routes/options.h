@@ -22,7 +22,7 @@
 #define DOOR_HEADER_BYTES_MAX 8192 /* that the options of a route add to a message */
 
 /* route: the name of a further one, for errors; may be NULL. */
-int door_options_check(const char *route, const struct str_map *options, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int door_options_check(const char *route, const struct str_map *options, struct mesh_err *err);
 /* Adds the protections and the TLS to tasks of the main route, about which a further one is silent, and removes those that it sets to "none". */
 void door_options_inherit(struct str_map *options, const struct str_map *from);
 void door_options_sort(struct str_map *options);
@@ -55,7 +55,7 @@ struct door_rate {
 	uint32_t requests;
 	int64_t period_ns;
 };
-int door_rate_parse(const char *value, struct door_rate *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int door_rate_parse(const char *value, struct door_rate *out, struct mesh_err *err);
 
 /* A redirect or a rewrite. Free it also after a failure. */
 struct door_replace {
@@ -63,7 +63,7 @@ struct door_replace {
 	struct buf to; /* of door_regex_replacement */
 	bool permanent;
 };
-int door_replace_parse(const char *value, struct door_replace *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int door_replace_parse(const char *value, struct door_replace *out, struct mesh_err *err);
 void door_replace_fini(struct door_replace *r);
 #define CLEAN_REPLACE __attribute__((cleanup(door_replace_fini)))
 
@@ -72,4 +72,4 @@ struct door_auth_url {
 	uint32_t port;      /* 0: the one at which the proxy calls its tasks anyway */
 	const char *target; /* path and query; borrows from the value */
 };
-int door_auth_url_parse(const char *value, struct door_auth_url *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int door_auth_url_parse(const char *value, struct door_auth_url *out, struct mesh_err *err);

@@ -31,9 +31,9 @@ struct door_regex {
 };
 
 /* Free out also after a failure. */
-int door_regex_parse(const char *text, struct door_regex *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int door_regex_parse(const char *text, struct door_regex *out, struct mesh_err *err);
 void door_regex_fini(struct door_regex *r);
 #define CLEAN_REGEX __attribute__((cleanup(door_regex_fini)))
 /* Appends a replacement with each $1, ${1} and ${name} as "${1}", and "$$" as "${}". */
-int door_regex_replacement(const struct door_regex *r, const char *text, struct buf *out,
-                           struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int door_regex_replacement(const struct door_regex *r, const char *text, struct buf *out,
+                                         struct mesh_err *err);

@@ -78,7 +78,7 @@ static inline const struct md_http *md_http_next(const struct md_http *h, const 
 }
 
 /* Reads the labels mesh.http.*. */
-int md_http_parse(const struct str_map *labels, struct md_http *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_http_parse(const struct str_map *labels, struct md_http *out, struct mesh_err *err);
 void md_http_fini(struct md_http *h);
 /* Has the service a name? */
 static inline bool md_has_names(const struct str_map *labels)
@@ -105,7 +105,7 @@ struct md_internal {
 	uint32_t v[DOOR_INTERNAL_PORTS_MAX];
 };
 /* Reads the ports of mesh.http.internal. After a failure there are none. */
-int md_internal_parse(const struct str_map *labels, struct md_internal *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_internal_parse(const struct str_map *labels, struct md_internal *out, struct mesh_err *err);
 /* The number in mesh.http.port; 0: it has none. */
 uint32_t md_http_port(const struct str_map *labels);
 /* Does the proxy need a certificate for the names? */

@@ -7,4 +7,4 @@
 /* The lab in which this process runs, else that of $MESH_HOST, else one with machines of the cluster, else "lab". */
 void place_default(const char *cluster, char out[LAB_NAME_MAX + 1]);
 /* In a node of a lab, this process gets the mounts of "lab up" back: nobody else would see what it mounts in the node's. */
-int place_leave_node(struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int place_leave_node(struct mesh_err *err);

@@ -13,4 +13,4 @@ struct lab_request {
 	bool ipv6;
 };
 
-int lab_request_parse(const json_t *json, bool create, struct lab_request *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lab_request_parse(const json_t *json, bool create, struct lab_request *out, struct mesh_err *err);

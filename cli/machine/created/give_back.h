@@ -10,8 +10,8 @@
 /* Asks those machines that can be reached from here for their cluster and their data. */
 void give_back_look(struct fleet *f);
 /* Refuses a removal that needs --force or --purge, or that cannot succeed. Changes nothing. */
-int give_back_check(const struct removal *r, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int give_back_check(const struct removal *r, struct mesh_err *err);
 /* Takes it out of its cluster, unless that ends, and marks its record. */
-int give_back_begin(struct removal *r, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int give_back_begin(struct removal *r, struct mesh_err *err);
 /* Removes all that have not failed at their providers, and then their records. */
 void give_back_all(struct fleet *f);

@@ -23,17 +23,17 @@ struct inventory {
 };
 
 /* Opens cl, by INVENTORY_FLAGS and the command's first argument. */
-int inventory_open(struct cli *c, struct cluster *cl, struct inventory *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int inventory_open(struct cli *c, struct cluster *cl, struct inventory *out, struct mesh_err *err);
 void inventory_close(struct inventory *inv);
 /* The records of the book and of the nodes' labels, without "Seen". */
 json_t *inventory_known(const struct cluster *cl, const char *tag);
 /* Opens cl anew, for the cluster whose records have this tag. cl->c is NULL if none of them has become a node. */
-int cluster_open_tag(struct cluster *cl, const char *tag, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int cluster_open_tag(struct cluster *cl, const char *tag, struct mesh_err *err);
 /* "" without a cluster. Borrowed until cluster_refresh. */
 const char *cluster_tag(const struct cluster *cl);
 /* The tag for new machines, which must be in the managers' network. After a restore it may not be the cluster's. */
 const char *inventory_new_tag(const struct cluster *cl);
 /* If the manager that is asked has another tag than its cluster, notes that in its node's labels. */
-int inventory_label_manager(struct cluster *cl, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int inventory_label_manager(struct cluster *cl, struct mesh_err *err);
 /* Adds the options that say where the known machines with this tag and driver are, unless they are given. */
 void inventory_inherit_place(const json_t *known, const char *tag, const char *driver, json_t *options);

@@ -12,6 +12,6 @@ struct creation {
 	json_t *description; /* by the driver */
 };
 
-int creation_check_arguments(struct cli *c, struct creation *cr, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int creation_check_arguments(struct cli *c, struct creation *cr, struct mesh_err *err);
 /* Needs records_lock. */
-int creation_prepare(struct cli *c, struct creation *cr, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int creation_prepare(struct cli *c, struct creation *cr, struct mesh_err *err);

@@ -29,11 +29,11 @@ bool record_is_recent(const json_t *record);
 /* The path of "key" or "known_hosts". The caller frees it. */
 char *record_file(const json_t *record, const char *name);
 /* Makes the key if there is none. */
-int record_public_key(const json_t *record, struct buf *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int record_public_key(const json_t *record, struct buf *out, struct mesh_err *err);
 /* Takes the ID and the address of the driver's answer, and writes the record. */
-int record_update(json_t *record, const json_t *machine, struct mesh_err *err) MESH_MUST_CHECK;
-int record_forget(const json_t *record, struct mesh_err *err) MESH_MUST_CHECK;
-int record_forget_lab(const char *lab, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int record_update(json_t *record, const json_t *machine, struct mesh_err *err);
+[[nodiscard]] int record_forget(const json_t *record, struct mesh_err *err);
+[[nodiscard]] int record_forget_lab(const char *lab, struct mesh_err *err);
 /* If host is a created machine, connections to its daemon use its key. */
 void record_lend_key(const char *host);
 
@@ -41,6 +41,6 @@ void record_lend_key(const char *host);
  * Waits until no other command works on machines with these names (n = 0: any), and until none is choosing its
  * cluster. Returns a descriptor that holds the locks; a process must have only one.
  */
-int records_lock(char *const *names, int n, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int records_lock(char *const *names, int n, struct mesh_err *err);
 /* Lets other commands choose their cluster. */
 void records_unlock_cluster(int lock);

@@ -21,7 +21,7 @@ bool driver_name_valid(const char *name);
 bool driver_tag_valid(const char *tag);
 bool driver_token_valid(const char *token);
 
-int answer_parse_machine(const struct buf *text, const char *tag, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int answer_parse_machine(const struct buf *text, const char *tag, json_t **out, struct mesh_err *err);
 /* Drops the machines that do not have the tag. */
-int answer_parse_list(const struct buf *text, const char *tag, bool describe, json_t **out,
-                      struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int answer_parse_list(const struct buf *text, const char *tag, bool describe, json_t **out,
+                                    struct mesh_err *err);

@@ -30,15 +30,15 @@ struct driver_request {
 };
 
 /* *machine has another Token if one with this name existed before. */
-int driver_create(const struct driver *d, const struct driver_request *r, json_t **machine,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int driver_create(const struct driver *d, const struct driver_request *r, json_t **machine,
+                                struct mesh_err *err);
 /* *answer has "Machines", and with describe also "Size" and "Options". */
-int driver_list(const struct driver *d, bool describe, json_t **answer, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int driver_list(const struct driver *d, bool describe, json_t **answer, struct mesh_err *err);
 /* id NULL: removes what the machines shared, if none is left. */
-int driver_remove(const struct driver *d, const char *id, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int driver_remove(const struct driver *d, const char *id, struct mesh_err *err);
 
 /* Reads the values of --driver-opt. Pure. */
-int driver_options_parse(const struct str_list *words, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int driver_options_parse(const struct str_list *words, json_t **out, struct mesh_err *err);
 /* The tag of the cluster with this answer to GET /swarm. Borrowed. */
 const char *driver_tag(const json_t *swarm);
 void driver_token_make(char out[DRIVER_TOKEN_LEN + 1]);

@@ -22,13 +22,13 @@ struct enrollment {
 };
 
 /* Makes it a worker of the cluster that c asks, and prints nothing. The caller frees *node, its id. */
-int enroll(struct cli *c, const struct enrollment *e, char **node, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int enroll(struct cli *c, const struct enrollment *e, char **node, struct mesh_err *err);
 /* Fails if ssh or a package is missing for the machines that driver_list has described. */
-int enroll_possible(const json_t *description, struct packages *p, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int enroll_possible(const json_t *description, struct packages *p, struct mesh_err *err);
 
 /* The steps of enroll before join_all, for several machines at once. */
-int enroll_remote(const struct enrollment *e, struct remote *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int enroll_remote(const struct enrollment *e, struct remote *out, struct mesh_err *err);
 /* Waits for ssh and cloud-init. */
-int enroll_await_boot(struct machine *m, const char *known_hosts, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int enroll_await_boot(struct machine *m, const char *known_hosts, struct mesh_err *err);
 /* As join_check; a machine that fails it gets the finding as its error. */
 void enroll_check(struct fleet *f, struct cluster *cl);

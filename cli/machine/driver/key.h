@@ -9,8 +9,8 @@
 
 #define KEY_MAX_BYTES (16u << 10)
 
-int key_make(struct buf *private, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int key_make(struct buf *private, struct mesh_err *err);
 /* One line, without its end. */
-int key_public(const struct buf *private, struct buf *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int key_public(const struct buf *private, struct buf *out, struct mesh_err *err);
 /* Returns the descriptor of a file in memory, or a negative code. Until that is closed, ssh can open it at path. */
-int key_file_open(const struct buf *text, char path[64], struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int key_file_open(const struct buf *text, char path[64], struct mesh_err *err);

@@ -11,6 +11,6 @@ extern const struct command cmd_machine_pool, cmd_pool_ls, cmd_pool_ps, cmd_pool
 extern const struct command cmd_pool_job;
 
 /* All pools, as an array. */
-int pools_get(struct cli *c, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int pools_get(struct cli *c, json_t **out, struct mesh_err *err);
 /* The number of its machines in a state. */
 int64_t pool_machines_in(const json_t *pool, const char *state);

@@ -10,6 +10,6 @@
 #include "base/core/err.h"
 
 /* Returns a descriptor for reading. */
-int beneath_open(int dir, const char *path, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int beneath_open(int dir, const char *path, struct mesh_err *err);
 /* Appends a regular file of at most max bytes. */
-int beneath_read(int dir, const char *path, size_t max, struct buf *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int beneath_read(int dir, const char *path, size_t max, struct buf *out, struct mesh_err *err);

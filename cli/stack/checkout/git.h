@@ -13,4 +13,4 @@
  * job and result are those of control/features/follow/fetch.h; it sets Commit and HostKeys. It changes the working
  * directory, below which GIT_CHECKOUT then has the files. A process calls it once.
  */
-int git_fetch(const json_t *job, bool files, json_t *result, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int git_fetch(const json_t *job, bool files, json_t *result, struct mesh_err *err);

@@ -25,7 +25,7 @@ const char *repository_path(const struct repository *r, const char *path);
 void repository_warn_of_unused(const struct repository *r, struct str_list *warnings);
 
 /* The callbacks of compose_opts; arg is a struct repository. */
-int repository_read(void *arg, const char *path, size_t max, struct buf *out, struct mesh_err *err) MESH_MUST_CHECK;
-int repository_ship(void *arg, const char *stack, const char *path, bool writable, json_t **out,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int repository_read(void *arg, const char *path, size_t max, struct buf *out, struct mesh_err *err);
+[[nodiscard]] int repository_ship(void *arg, const char *stack, const char *path, bool writable, json_t **out,
+                                  struct mesh_err *err);
 bool repository_lacks(void *arg, const char *path);

@@ -24,11 +24,11 @@ struct sandbox {
 };
 
 /* Covers folder with the root, for this process and until its end, and makes that the working directory. */
-int sandbox_open(struct sandbox *s, const char *folder, const char *shared, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int sandbox_open(struct sandbox *s, const char *folder, const char *shared, struct mesh_err *err);
 /* Writes a file into the home directory, before sandbox_run. */
-int sandbox_put(const struct sandbox *s, const char *name, const char *text, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int sandbox_put(const struct sandbox *s, const char *name, const char *text, struct mesh_err *err);
 /* Calls fn inside, in the home directory, and returns its exit status or a negative code. No process outlasts fn. */
-int sandbox_run(const struct sandbox *s, int (*fn)(const void *arg), const void *arg, unsigned timeout_s,
-                struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int sandbox_run(const struct sandbox *s, int (*fn)(const void *arg), const void *arg, unsigned timeout_s,
+                              struct mesh_err *err);
 /* Returns an ending for a message, which names the sandbox's user if git or restic has reached no server, or "". */
 const char *sandbox_hint(const char *errors);

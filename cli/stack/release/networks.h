@@ -4,6 +4,6 @@
 
 #include "cli/stack/release/steps.h"
 
-int networks_plan(struct steps *s, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int networks_plan(struct steps *s, struct mesh_err *err);
 /* Gives the networks of a spec their ids, if they have any yet. */
-int networks_resolve(struct steps *s, json_t *spec, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int networks_resolve(struct steps *s, json_t *spec, struct mesh_err *err);

@@ -6,9 +6,8 @@
 
 #include "cli/core/command.h"
 
-int stack_name_check(const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int stack_name_check(const char *name, struct mesh_err *err);
 /* All objects of a kind ("services", "secrets", "configs", "networks") that belong to a stack. */
-int stack_objects(struct cli *c, const char *kind, const char *stack, json_t **out,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int stack_objects(struct cli *c, const char *kind, const char *stack, json_t **out, struct mesh_err *err);
 /* Did a request to /_mesh/stacks end with rc because the daemon is Docker's engine, or behind a proxy for Docker's routes? */
 bool stack_route_missing(const struct cli *c, int rc);

@@ -5,4 +5,4 @@
 #include "cli/stack/release/steps.h"
 
 /* kept: the old versions that the daemon would not remove; may be NULL. */
-int preview_print(struct steps *s, const json_t *kept, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int preview_print(struct steps *s, const json_t *kept, struct mesh_err *err);

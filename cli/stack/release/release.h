@@ -29,6 +29,6 @@ struct release_request {
 	{ "wait-timeout", 0, F_DURATION, NULL, "5m", "How long to wait for a service that makes no progress" }
 /* clang-format on */
 /* Reads those flags and --detach, and checks the stack's name. */
-int release_read_flags(struct cli *c, struct release_request *r, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int release_read_flags(struct cli *c, struct release_request *r, struct mesh_err *err);
 /* A refusal prints all errors but the last to standard error, and returns that one. */
-int release_submit(struct cli *c, const struct release_request *r, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int release_submit(struct cli *c, const struct release_request *r, struct mesh_err *err);

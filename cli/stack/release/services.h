@@ -6,4 +6,4 @@
 
 void services_prune(struct steps *s);
 /* pins: image -> what its registry has answered, so that each is asked for once. */
-int services_plan(struct steps *s, json_t *pins, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int services_plan(struct steps *s, json_t *pins, struct mesh_err *err);

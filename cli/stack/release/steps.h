@@ -35,7 +35,7 @@ void steps_refused(struct steps *s, const json_t *step, const char *refusal);
 /* Prints "Creating service shop_web" and the like. */
 void step_print(const struct steps *s, const json_t *step);
 /* *out borrows the object with exactly this name or id, or is NULL. */
-int steps_look_up(struct steps *s, const char *kind, const char *name, const json_t **out,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int steps_look_up(struct steps *s, const char *kind, const char *name, const json_t **out,
+                                struct mesh_err *err);
 /* A copy of the service's spec with the replicas that were asked for, and not those of the autoscaler. */
 json_t *stored_spec(const json_t *service);

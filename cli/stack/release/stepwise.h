@@ -5,6 +5,6 @@
 #include "cli/stack/release/steps.h"
 
 /* A step that the daemon refuses ends it, and goes into the list of errors. */
-int stepwise_deploy(struct steps *s, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int stepwise_deploy(struct steps *s, struct mesh_err *err);
 /* Takes one step of a network, secret or config. */
-int stepwise_object(struct steps *s, const json_t *step, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int stepwise_object(struct steps *s, const json_t *step, struct mesh_err *err);

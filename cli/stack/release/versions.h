@@ -7,6 +7,6 @@
 
 #include "cli/stack/release/steps.h"
 
-int versions_plan(struct steps *s, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int versions_plan(struct steps *s, struct mesh_err *err);
 /* Gives the secrets and configs of a spec their versions, and their ids if they have any yet. key: of the service. */
-int versions_resolve(struct steps *s, const char *key, json_t *spec, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int versions_resolve(struct steps *s, const char *key, json_t *spec, struct mesh_err *err);

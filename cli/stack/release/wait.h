@@ -8,4 +8,4 @@
  * release: as the daemon has admitted it. Returns when all steps have begun, or without detach when the release has ended. A
  * step that cannot begin goes into the list of errors.
  */
-int release_wait(struct steps *s, json_t *release, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int release_wait(struct steps *s, json_t *release, struct mesh_err *err);

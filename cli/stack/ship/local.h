@@ -10,8 +10,8 @@ struct local_files {
 };
 
 /* A compose_opts.ship; arg is a struct local_files. */
-int local_ship(void *arg, const char *stack, const char *path, bool writable, json_t **out,
-               struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int local_ship(void *arg, const char *stack, const char *path, bool writable, json_t **out,
+                             struct mesh_err *err);
 /* Prints a warning for each file that local_ship has left out of a folder. */
 void local_name_untracked(const struct local_files *l);
 /* Prints a note if a plan that was made without local_ship mounts files of the project. */

@@ -26,6 +26,6 @@ struct pack_source {
 	const struct map *only; /* the paths below it that count, folders too, each with a leading slash; NULL: all */
 };
 /* Sets "Parts" in answer, unless it is a folder that has only files such as .gitkeep, or neither file nor folder. */
-int pack_add(struct pack *p, const struct pack_source *from, json_t *answer, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int pack_add(struct pack *p, const struct pack_source *from, json_t *answer, struct mesh_err *err);
 /* Gives the parts that a plan of compose_plan names their contents. */
 void pack_fill_plan(const struct pack *p, const char *stack, json_t *plan);

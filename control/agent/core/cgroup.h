@@ -32,15 +32,15 @@ size_t cgroup_pids(const struct cgroup_host *h, const char *cg, int *out, size_t
 /* The names of the cgroups directly below it. */
 void cgroup_children(const struct cgroup_host *h, const char *cg, struct str_list *out);
 /* Makes the directory in the unified hierarchy, so that BPF programs can be attached before the first task. */
-int cgroup_make(const struct cgroup_host *h, const char *cg, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int cgroup_make(const struct cgroup_host *h, const char *cg, struct mesh_err *err);
 /* Kills everything in it and waits until it is empty. -ETIMEDOUT. */
-int cgroup_kill_wait(const struct cgroup_host *h, const char *cg, int timeout_ms) MESH_MUST_CHECK;
+[[nodiscard]] int cgroup_kill_wait(const struct cgroup_host *h, const char *cg, int timeout_ms);
 /* Freezes or thaws all its processes. timeout_ms 0: returns before this has taken effect. -errno, -ETIMEDOUT. */
-int cgroup_freeze(const struct cgroup_host *h, const char *cg, bool on, int timeout_ms) MESH_MUST_CHECK;
+[[nodiscard]] int cgroup_freeze(const struct cgroup_host *h, const char *cg, bool on, int timeout_ms);
 /* Gives the file that freezes or thaws it, and returns the text to write there. */
 const char *cgroup_freeze_path(const struct cgroup_host *h, const char *cg, bool on, char *out, size_t n);
 /* Removes its limits of CPU time and processes. -errno. */
-int cgroup_lift(const struct cgroup_host *h, const char *cg, bool cpu, bool pids) MESH_MUST_CHECK;
+[[nodiscard]] int cgroup_lift(const struct cgroup_host *h, const char *cg, bool cpu, bool pids);
 bool cgroup_frozen(const struct cgroup_host *h, const char *cg);
 /* Removes the directory in every hierarchy where it is empty, and before it the empty ones below that are no task's. */
 void cgroup_remove(const struct cgroup_host *h, const char *cg);

@@ -11,5 +11,5 @@
 #include "base/core/schema.h"
 
 /* edits: a new reference, for oci_joined, also after an error. */
-int cdi_resolve(const struct str_list *dirs, const struct str_list *names, json_t **edits,
-                struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int cdi_resolve(const struct str_list *dirs, const struct str_list *names, json_t **edits,
+                              struct mesh_err *err);

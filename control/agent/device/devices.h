@@ -9,5 +9,5 @@ bool devices_wanted(const struct md_task *t);
 /* Adds the host's paths that t names as devices. Does not block. */
 void devices_paths(const struct md_task *t, struct str_list *out);
 /* Fills devices, device_rules and edits of out. */
-int devices_find(const struct md_task *t, const struct str_list *cdi_dirs, struct oci_joined *out,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int devices_find(const struct md_task *t, const struct str_list *cdi_dirs, struct oci_joined *out,
+                               struct mesh_err *err);

@@ -7,4 +7,4 @@
 #include "base/core/err.h"
 
 /* out: a new reference. MESH_E_INVALID: the text is broken, too deep, or has an alias. */
-int document_parse(const void *p, size_t n, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int document_parse(const void *p, size_t n, json_t **out, struct mesh_err *err);

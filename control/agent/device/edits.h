@@ -7,4 +7,4 @@
 #include "base/core/err.h"
 
 /* given: from document_parse, may be NULL. Appends to the lists of the object edits. */
-int cdi_edits_add(const json_t *given, json_t *edits, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int cdi_edits_add(const json_t *given, json_t *edits, struct mesh_err *err);

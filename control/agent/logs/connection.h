@@ -15,12 +15,12 @@ struct patience {
 	void *arg;
 };
 /* Waits until fd has one of poll's events. MESH_E_TIMEOUT after limit_ns; 0: no limit. fd -1: only waits. */
-int patience_wait(const struct patience *p, int fd, short events, int64_t limit_ns) MESH_MUST_CHECK;
+[[nodiscard]] int patience_wait(const struct patience *p, int fd, short events, int64_t limit_ns);
 
 struct connection;
 /* to and p must outlive the connection. */
-int connection_open(const struct md_log_receiver *to, const struct patience *p, struct connection **out,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int connection_open(const struct md_log_receiver *to, const struct patience *p, struct connection **out,
+                                  struct mesh_err *err);
 /* c may be NULL. */
 void connection_close(struct connection *c);
 /* Does each write become one datagram? */
@@ -28,8 +28,8 @@ bool connection_has_datagrams(const struct connection *c);
 /* Has the receiver closed it, or has it reached the age at which the options want a new one? It does not block. */
 bool connection_stale(struct connection *c);
 /* -EMSGSIZE: too large for a datagram; the connection can still be used. */
-int connection_write(struct connection *c, const void *p, size_t n, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int connection_write(struct connection *c, const void *p, size_t n, struct mesh_err *err);
 /* Waits for bytes, and returns how many it has read; 0: the peer has closed the connection. */
-int connection_read(struct connection *c, char *p, size_t n, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int connection_read(struct connection *c, char *p, size_t n, struct mesh_err *err);
 /* Reads a short answer that ends with text. */
-int connection_expect(struct connection *c, const char *text, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int connection_expect(struct connection *c, const char *text, struct mesh_err *err);

@@ -12,7 +12,7 @@
 
 #define LOG_ACCESS_ID "acce5500000000000000000000000000" /* the first half of the id of an access log (access.h) */
 
-int log_folders_open(struct agent *a, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int log_folders_open(struct agent *a, struct mesh_err *err);
 /* Stops the senders; the next daemon goes on where they are. */
 void log_folders_close(struct agent *a);
 
@@ -20,11 +20,11 @@ void log_folders_close(struct agent *a);
 char *log_folder_path(const struct agent *a, const char *container_id);
 char *log_folder_file(const struct agent *a, const char *container_id, const struct md_driver *d);
 /* Writes what shippers read about the container. */
-int log_folder_describe(const struct agent *a, const struct md_log_source *s, const char *file,
-                        struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int log_folder_describe(const struct agent *a, const struct md_log_source *s, const char *file,
+                                      struct mesh_err *err);
 /* Sends the container's log until log_folder_ended. */
-int log_folder_send(struct agent *a, const struct md_driver *d, const struct md_log_source *s,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int log_folder_send(struct agent *a, const struct md_driver *d, const struct md_log_source *s,
+                                  struct mesh_err *err);
 /* The container's run has ended, and its log is complete. */
 void log_folder_ended(struct agent *a, const char *container_id);
 /* Removes the folder unless a task has this container. */

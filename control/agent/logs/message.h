@@ -21,8 +21,8 @@ struct message_format {
 	size_t n_fields;
 };
 /* pid: of the sending process. */
-int message_format_init(struct message_format *f, const struct md_driver *d, const struct md_log_source *s, int pid,
-                        struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int message_format_init(struct message_format *f, const struct md_driver *d,
+                                      const struct md_log_source *s, int pid, struct mesh_err *err);
 void message_format_fini(struct message_format *f);
 
 /* A line of more than 16 kB is sent in pieces. */

@@ -33,7 +33,7 @@ struct sender_conf {
 };
 struct sender;
 /* Copies what it needs of c, except counts. */
-int sender_new(const struct sender_conf *c, struct sender **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int sender_new(const struct sender_conf *c, struct sender **out, struct mesh_err *err);
 /* Blocks until its phase or stop_fd ends it. It may be called again. */
 void sender_run(struct sender *s);
 void sender_set_phase(struct sender *s, enum sender_phase phase);

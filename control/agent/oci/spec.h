@@ -42,8 +42,8 @@ void oci_host_each_lack(const struct oci_host *h, void (*fn)(void *arg, const st
 /* The first of these limits that this machine cannot enforce, "memory"; NULL: none. oci_limits_check refuses it. */
 const char *oci_limit_lacking(const struct oci_host *h, const struct md_limit *lim,
                               const struct md_privilege_spec *more);
-int oci_limits_check(const struct oci_host *h, const struct md_limit *lim, const struct md_privilege_spec *more,
-                     struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int oci_limits_check(const struct oci_host *h, const struct md_limit *lim,
+                                   const struct md_privilege_spec *more, struct mesh_err *err);
 
 struct oci_volume { /* where a volume's data is */
 	char path[512];
@@ -117,7 +117,7 @@ void oci_read_only_files(char **json);
  * with JSON_DECODE_INT_AS_REAL. The caller frees.
  */
 char *oci_for_runtime(const char *json);
-int oci_spec_make(const struct oci_in *in, struct oci_out *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int oci_spec_make(const struct oci_in *in, struct oci_out *out, struct mesh_err *err);
 
 /* System paths that a container cannot see, or not write, unless it chooses them itself. */
 extern const struct str_list oci_masked_paths, oci_readonly_paths;
@@ -128,12 +128,13 @@ char *oci_full_name(const struct md_task *t, const char *hostname);
 char *oci_hosts_line(const char *addr, const char *hostname);
 
 /* New limits for a running container, as the runtime's "update" reads them (LinuxResources). Caller frees. */
-int oci_limits_make(const struct oci_host *h, const struct md_limit *lim, const struct md_privilege_spec *more,
-                    const struct md_host_config *hc, char **json, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int oci_limits_make(const struct oci_host *h, const struct md_limit *lim,
+                                  const struct md_privilege_spec *more, const struct md_host_config *hc, char **json,
+                                  struct mesh_err *err);
 
 /* The process of an exec as JSON: as the container's own, with the changes in spec. Caller frees. */
-int oci_exec_make(const struct oci_in *in, const struct agent_exec_spec *spec, char **json,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int oci_exec_make(const struct oci_in *in, const struct agent_exec_spec *spec, char **json,
+                                struct mesh_err *err);
 
 #define OCI_MARKER "/.dockerenv" /* an empty file in every container */
 
@@ -158,7 +159,7 @@ struct json_t *oci_seccomp_convert(struct json_t *docker, uint64_t caps, struct 
  * has none, and oci_seccomp_check says why.
  */
 struct json_t *oci_seccomp_default(uint64_t caps);
-int oci_seccomp_check(struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int oci_seccomp_check(struct mesh_err *err);
 #define SECCOMP_MEND "install the package that has this file (golang-github-containers-common, containers-common)"
 /*
  * Compiling the default profile takes the runtime longer than the rest of a container's creation, so the first result is

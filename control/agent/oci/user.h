@@ -18,8 +18,8 @@ struct oci_user {
 	size_t n;
 	char home[256]; /* "/" when unknown */
 };
-int oci_user_resolve(const char *user, const struct str_list *extra_groups, const char *passwd, const char *group,
-                     struct oci_user *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int oci_user_resolve(const char *user, const struct str_list *extra_groups, const char *passwd,
+                                   const char *group, struct oci_user *out, struct mesh_err *err);
 /* path below dir as a process chrooted there would see it, at most 1 MiB; NULL when absent. Caller frees. */
 char *oci_read_in_root(const char *root, const char *path);
 /* Opens a path as a container with this root would see it. A descriptor, or -1. */

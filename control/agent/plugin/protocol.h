@@ -16,8 +16,8 @@ struct plugin_address {
 	char ca[256], cert[256], key[256]; /* paths; "": none */
 };
 /* The text of a file NAME.spec, which is a URL, or of NAME.json. */
-int plugin_spec_parse(const void *p, size_t n, bool json, struct plugin_address *out,
-                      struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int plugin_spec_parse(const void *p, size_t n, bool json, struct plugin_address *out,
+                                    struct mesh_err *err);
 
 /* Appends the HTTP request. volume, id and options may be NULL. */
 void plugin_request_encode(const struct plugin_address *to, const char *method, const char *volume, const char *id,
@@ -36,8 +36,8 @@ struct plugin_answer {
  * Adds what the answer says to out. MESH_E_RUNTIME: the plugin refuses, and err has its words. MESH_E_PROTOCOL: the answer
  * cannot be understood.
  */
-int plugin_answer_decode(int status, const void *p, size_t n, struct plugin_answer *out,
-                         struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int plugin_answer_decode(int status, const void *p, size_t n, struct plugin_answer *out,
+                                       struct mesh_err *err);
 void plugin_answer_fini(struct plugin_answer *a);
 
 /* Unlike a local volume's, the name may have slashes, by which plugins name a folder of a share. */

@@ -19,4 +19,4 @@ void driver_volume_inspect(struct agent *a, const char *name, driver_inspect_fn 
 /* As agent_each_volume, for the volumes of plugins. */
 void plugin_each_volume(struct agent *a, bool (*fn)(void *arg, const struct agent_volume *v), void *arg);
 /* May the volume be made, or taken, with the driver that spec names? */
-int driver_volume_check(struct agent *a, const struct agent_volume *spec, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int driver_volume_check(struct agent *a, const struct agent_volume *spec, struct mesh_err *err);

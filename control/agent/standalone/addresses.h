@@ -16,12 +16,12 @@ bool agent_host_ip_valid(const char *text);
 bool agent_port_range(const char *text, unsigned *first, unsigned *last);
 
 /* Adds an attachment to the node's network c->target. before (nullable): the last run, whose address is preferred. */
-int address_take(struct agent *a, const struct md_network_config *c, const struct md_task *before, struct md_task *out,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int address_take(struct agent *a, const struct md_network_config *c, const struct md_task *before,
+                               struct md_task *out, struct mesh_err *err);
 /*
  * Gives t its ports, and an address on each of its networks. MESH_E_FORBIDDEN: an address is in use; MESH_E_RUNTIME: a
  * port is.
  */
-int addresses_take(struct agent *a, struct md_task *t, const struct md_task *before,
-                   struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int addresses_take(struct agent *a, struct md_task *t, const struct md_task *before,
+                                 struct mesh_err *err);
 void addresses_clear(struct md_task *t);

@@ -19,14 +19,14 @@ void standalone_create(struct agent *a, const struct md_task *t, agent_done_fn c
 void standalone_start(struct agent *a, const char *container, agent_done_fn cb, void *arg);
 /* Kills t if it runs, and deletes it with its leases. cb may be NULL. */
 void standalone_remove(struct atask *t, agent_done_fn cb, void *arg);
-int standalone_rename(struct agent *a, const char *container, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int standalone_rename(struct agent *a, const char *container, const char *name, struct mesh_err *err);
 /* MESH_E_CONFLICT: a container has this name. */
-int standalone_check_name(struct agent *a, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int standalone_check_name(struct agent *a, const char *name, struct mesh_err *err);
 /* Does any standalone container run? */
 bool standalone_any_runs(const struct agent *a);
 
 /* Runs an ended container again because its restart policy says so. */
-int standalone_restart(struct atask *t, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int standalone_restart(struct atask *t, struct mesh_err *err);
 /* t has ended, and does not run again by itself: returns its leased addresses, or removes it (docker run --rm). */
 void standalone_finish(struct atask *t);
 /* Takes up t after a restart of meshd, if it has not run yet. */

@@ -14,7 +14,7 @@
 struct atask;
 struct lease;
 
-int leases_open(struct agent *a, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int leases_open(struct agent *a, struct mesh_err *err);
 /* Deletes the leases that a crash has left without a container. It follows the loading of the tasks. */
 void leases_drop_unowned(struct agent *a);
 void leases_close(struct agent *a);
@@ -30,8 +30,7 @@ struct md_task *lease_task(struct lease *x);
 /* One that is not granted; NULL: all are. */
 struct lease *lease_missing(const struct agent *a, const char *container);
 /* Appends their attachments to t. Fails if one is not granted. */
-int leases_attach(const struct agent *a, const char *container, struct md_task *t,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int leases_attach(const struct agent *a, const char *container, struct md_task *t, struct mesh_err *err);
 /* These tell the managers that t can be reached at their addresses, and that it cannot any more. */
 void leases_serve(const struct atask *t);
 void leases_detach(const struct atask *t);

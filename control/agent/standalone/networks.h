@@ -11,10 +11,10 @@
 /* First VNI of this node's networks. VXLAN's VNIs have 24 bits, so no packet from another node can match one. */
 #define AGENT_VNI_FIRST 0x1000000u
 
-int networks_open(struct agent *a, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int networks_open(struct agent *a, struct mesh_err *err);
 void networks_close(struct agent *a);
 /* Makes "bridge" if no subnet was free at the start. MESH_E_EXHAUSTED: there still is none. */
-int networks_need_bridge(struct agent *a, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int networks_need_bridge(struct agent *a, struct mesh_err *err);
 
 void agent_each_network(struct agent *a, bool (*fn)(void *arg, const struct md_network *n), void *arg);
 /* ref: name, id, or unique prefix of an id (4 digits or more). NULL: not found. */
@@ -29,10 +29,10 @@ void agent_endpoint_id(const struct md_task *t, const struct md_attachment *at, 
  * Chooses a subnet and gateway if spec has none. MESH_E_CONFLICT: the name exists; MESH_E_FORBIDDEN: the subnet
  * overlaps another.
  */
-int agent_network_create(struct agent *a, const struct md_network_spec *spec, const struct md_network **out,
-                         struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int agent_network_create(struct agent *a, const struct md_network_spec *spec,
+                                       const struct md_network **out, struct mesh_err *err);
 /* MESH_E_FORBIDDEN: a running container is on it, or it is "bridge". */
-int agent_network_remove(struct agent *a, const char *ref, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int agent_network_remove(struct agent *a, const char *ref, struct mesh_err *err);
 
 void network_object(const struct md_network *n, struct dp_network *out);
 /* Emits an event. container_id (nullable): the container that was connected or disconnected. */

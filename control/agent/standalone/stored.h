@@ -5,8 +5,8 @@
 #include "control/agent/agent.h"
 
 char *stored_path(const struct agent *a, const char *folder, const char *id);
-int stored_write(const struct agent *a, const char *folder, const char *id, const struct schema *s, const void *object,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int stored_write(const struct agent *a, const char *folder, const char *id, const struct schema *s,
+                               const void *object, struct mesh_err *err);
 /* Makes the folder if it is missing. take owns each object for which it returns true; the others are logged as damaged. */
-int stored_load(struct agent *a, const char *folder, const struct schema *s,
-                bool (*take)(struct agent *a, const char *id, void *object), struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int stored_load(struct agent *a, const char *folder, const struct schema *s,
+                              bool (*take)(struct agent *a, const char *id, void *object), struct mesh_err *err);

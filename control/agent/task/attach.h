@@ -17,8 +17,9 @@ struct agent_attach_ops {
 /* ATTACH_LOG: the client reads the output from the log, so unfinished lines are written there at once. */
 enum { ATTACH_IN = 1, ATTACH_OUT = 2, ATTACH_ERR = 4, ATTACH_LOG = 8 };
 /* If the container has not started yet, the client is connected when it does. */
-int agent_attach_open(struct agent *a, const char *container, unsigned wants, const struct agent_attach_ops *ops,
-                      void *arg, struct agent_attach **res, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int agent_attach_open(struct agent *a, const char *container, unsigned wants,
+                                    const struct agent_attach_ops *ops, void *arg, struct agent_attach **res,
+                                    struct mesh_err *err);
 /* Input; n = 0 ends it. False: the bytes are taken, but wait for on_taken before the next. */
 bool agent_attach_write(struct agent_attach *at, const void *p, size_t n);
 void agent_attach_resume(struct agent_attach *at);

@@ -5,6 +5,6 @@
 #include "control/agent/core/agent_state.h"
 
 /* Adds what t uses of other containers to out. Call oci_joined_fini also after an error. */
-int joined_find(const struct atask *t, struct oci_joined *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int joined_find(const struct atask *t, struct oci_joined *out, struct mesh_err *err);
 /* The same for its links alone. */
 int joined_links(const struct atask *t, struct oci_joined *out, struct mesh_err *err);

@@ -28,10 +28,10 @@ struct agent_exec_ops {
 		void *arg); /* after agent_exec_await: the process exists. Not called if it has ended by then */
 };
 /* Refuses a container that does not run or is paused. */
-int agent_exec_check(struct agent *a, const char *container, struct mesh_err *err) MESH_MUST_CHECK;
-int agent_exec_start(struct agent *a, const char *container, const struct agent_exec_spec *spec,
-                     const struct agent_exec_ops *ops, void *arg, struct agent_exec **out,
-                     struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int agent_exec_check(struct agent *a, const char *container, struct mesh_err *err);
+[[nodiscard]] int agent_exec_start(struct agent *a, const char *container, const struct agent_exec_spec *spec,
+                                   const struct agent_exec_ops *ops, void *arg, struct agent_exec **out,
+                                   struct mesh_err *err);
 /* stdin; n = 0 closes it. False: the bytes are taken, but wait for on_taken before the next. */
 bool agent_exec_write(struct agent_exec *e, const void *p, size_t n);
 void agent_exec_resume(struct agent_exec *e);

@@ -5,6 +5,6 @@
 #include "control/agent/core/agent_state.h"
 
 /* Before the shim starts. Appends its keys for the log to conf. */
-int task_log_begin(struct atask *t, struct buf *conf, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int task_log_begin(struct atask *t, struct buf *conf, struct mesh_err *err);
 /* For the tasks of an earlier daemon: sends what that has left. */
 void task_logs_resume(struct agent *a);

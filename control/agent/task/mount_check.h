@@ -9,6 +9,6 @@
 #include "control/agent/oci/spec.h"
 
 /* Is each bind mount of config.json a directory where the image has one, and a file where it has a file? dir: the task's. */
-int mount_check_kinds(const char *json, const char *dir, const char *rootfs, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int mount_check_kinds(const char *json, const char *dir, const char *rootfs, struct mesh_err *err);
 /* Does each subpath exist in its volume? subpaths: as in struct oci_out. */
-int mount_check_subpaths(const struct str_list *subpaths, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int mount_check_subpaths(const struct str_list *subpaths, struct mesh_err *err);

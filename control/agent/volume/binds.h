@@ -10,7 +10,7 @@
 
 void binds_note(const char *state_dir, const struct md_task *t);
 /* Makes the folder and those above it, if they are missing. */
-int binds_make(const char *state_dir, const char *source, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int binds_make(const char *state_dir, const char *source, struct mesh_err *err);
 /* Remembers that meshd has made the folder. */
 void binds_mark_made(const char *state_dir, const char *source);
 /* Has meshd made the folder, on a disk of this machine? */

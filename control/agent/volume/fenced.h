@@ -7,7 +7,7 @@
 /* The path of one of those files; name may be NULL. Caller frees. */
 char *fenced_path(const struct agent *a, const char *file, const char *name);
 /* Lists a task of a service for mesh-fence if it has a volume of the order. It may run only if that succeeds. */
-int fenced_enlist(const struct atask *t, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int fenced_enlist(const struct atask *t, struct mesh_err *err);
 /* Has the task one of those volumes? */
 bool fenced_has_volume(const struct atask *t);
 /* Is the task of this id frozen until the leader's word? Then nothing else may thaw it. */
@@ -23,6 +23,6 @@ void fenced_volumes(const struct agent *a, struct str_list *out);
 /* The generation under which the tasks are frozen; 0: they are not. */
 uint64_t fenced_generation(const struct agent *a);
 /* Ends the freeze on the owner's word, within a second. MESH_E_CONFLICT: nothing is frozen. */
-int fenced_thaw(const struct agent *a, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int fenced_thaw(const struct agent *a, struct mesh_err *err);
 /* Ends a frozen task. With a signal that it can catch, it could answer clients while another node has its data. */
 void fenced_kill(const struct atask *t);

@@ -9,4 +9,4 @@
 #include "control/agent/oci/spec.h"
 
 /* dir: of all volumes. rootfs: the image's files. */
-int volume_fill(const char *dir, const char *rootfs, const struct oci_copy *c, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int volume_fill(const char *dir, const char *rootfs, const struct oci_copy *c, struct mesh_err *err);

@@ -13,6 +13,6 @@ void folders_register(const char *dir, const struct str_list *paths);
 /* Notes what is at the folder's path, and whether a task has written it. */
 void folders_refresh(const char *dir, const char *name, struct folder_watch *watch);
 /* Takes what is now at and below the path for the data of the folders there, because a copy has replaced its files. */
-int folders_renew(const char *dir, const char *path, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int folders_renew(const char *dir, const char *path, struct mesh_err *err);
 /* Adds what the node has at each of the paths to the report. */
 void folders_look(const char *dir, const struct str_list *paths, struct wire_volumes *out);

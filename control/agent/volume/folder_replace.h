@@ -9,6 +9,6 @@
 #include "base/core/err.h"
 
 /* Gives the folder the files, the owner and the mode of work/tree. work is a FOLDER_INCOMING of it, which then goes. */
-int folder_replace(const char *path, const char *work, const char *tree, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int folder_replace(const char *path, const char *work, const char *tree, struct mesh_err *err);
 /* The same for a folder that is a single file. work is beside it, and the tree must have just one file. */
-int folder_replace_file(const char *path, const char *work, const char *tree, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int folder_replace_file(const char *path, const char *work, const char *tree, struct mesh_err *err);

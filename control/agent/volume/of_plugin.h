@@ -14,6 +14,6 @@ struct plugin_volume {
 /* NULL: no plugin is known to have the name, or a local volume has it too. Borrowed until the loop goes on. */
 const struct plugin_volume *volume_of_plugin(const struct agent *a, const char *name);
 /* For what works only on local volumes. MESH_E_CONFLICT: it is a plugin's. */
-int volume_check_local(const struct agent *a, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int volume_check_local(const struct agent *a, const char *name, struct mesh_err *err);
 /* Does the disk have the name, if only as a volume that is missing? */
 bool volume_is_local(const struct agent *a, const char *name);

@@ -18,6 +18,6 @@ bool volumes_need_stamps(const struct atask *t);
 /* Would one of those make a standby the copy in use? They are then written last, when nothing else can stop the task. */
 bool volumes_take_over(const struct atask *t);
 /* May the task have this volume, which is made if the node has none? */
-int volume_check(const struct atask *t, const char *name, bool writes, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int volume_check(const struct atask *t, const char *name, bool writes, struct mesh_err *err);
 /* The same for all its volumes at the moment of its start, when they must have their stamps, unless they take over. */
-int volumes_check_start(const struct atask *t, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int volumes_check_start(const struct atask *t, struct mesh_err *err);

@@ -12,7 +12,7 @@
 /* In the order of their names; v is borrowed. It leaves out folders, which are bind mounts for the Engine API. */
 void agent_each_volume(struct agent *a, bool (*fn)(void *arg, const struct agent_volume *v), void *arg);
 /* out is cleared by the caller (agent_volume_schema). MESH_E_NOT_FOUND "get x: no such volume". */
-int agent_volume_get(struct agent *a, const char *name, struct agent_volume *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int agent_volume_get(struct agent *a, const char *name, struct agent_volume *out, struct mesh_err *err);
 typedef void (*agent_volume_fn)(void *arg, int code, const struct agent_volume *v, const struct mesh_err *err);
 /*
  * Without a name, one is generated. An existing volume is returned unchanged; MESH_E_CONFLICT: it has other options.
@@ -20,9 +20,9 @@ typedef void (*agent_volume_fn)(void *arg, int code, const struct agent_volume *
  */
 void agent_volume_create(struct agent *a, const struct agent_volume *spec, agent_volume_fn cb, void *arg);
 /* MESH_E_CONFLICT: a container uses it, even with force. force: a volume that does not exist is no error. */
-int agent_volume_remove(struct agent *a, const char *name, bool force, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int agent_volume_remove(struct agent *a, const char *name, bool force, struct mesh_err *err);
 /* Removes an old copy, if the disk has that one. */
-int agent_volume_remove_old(struct agent *a, const struct md_stamp *expected, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int agent_volume_remove_old(struct agent *a, const struct md_stamp *expected, struct mesh_err *err);
 /* Does a container have it, or a service need it? Then no prune takes it. */
 bool agent_volume_in_use(struct agent *a, const char *name);
 
@@ -35,7 +35,7 @@ void volume_name_anonymous(struct agent *a, struct agent_volume *v);
 /* What the mount asks for; it borrows from m. */
 struct agent_volume volume_spec_of(const struct md_mount *m);
 /* Before a removal. MESH_E_CONFLICT: a container or a hold has it. */
-int volume_check_unused(struct agent *a, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int volume_check_unused(struct agent *a, const char *name, struct mesh_err *err);
 /* Is it deleted with t? */
 bool volume_goes_with(const struct atask *t, const struct agent_volume *v);
 void volume_emit(struct agent *a, const char *action, const struct agent_volume *v);

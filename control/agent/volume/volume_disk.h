@@ -43,36 +43,36 @@ char *volume_title(const char *dir, const char *name);
 /* Has the volume data that is not where it belongs? */
 bool volume_is_missing(const struct agent_volume *v);
 /* Fails if a file stands in place of a volume's directory. Only a folder may be a single file. */
-int volume_check_directory(const struct agent_volume *v, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int volume_check_directory(const struct agent_volume *v, struct mesh_err *err);
 
 #define VOLUME_ANONYMOUS "com.docker.volume.anonymous" /* label */
 
 bool volume_name_ok(const char *name);
 /* MESH_E_NOT_FOUND, MESH_E_CORRUPT. The caller clears out (agent_volume_schema), which includes the mountpoint. */
-int volume_read(const char *dir, const char *name, struct agent_volume *out) MESH_MUST_CHECK;
+[[nodiscard]] int volume_read(const char *dir, const char *name, struct agent_volume *out);
 /* What the disk has under a name, without a look at its files. Returns out, which the caller clears, or NULL for nothing. */
 struct wire_volume *volume_find(const char *dir, const char *name, struct wire_volume *out);
 /* The names of all volumes, also of the missing ones, sorted. False: a directory cannot be read. */
 bool volumes_list(const char *dir, struct str_list *out);
 /* Notes that the node has the volume, which volume_make does by itself. */
-int volume_remember(const char *dir, const struct agent_volume *v, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int volume_remember(const char *dir, const struct agent_volume *v, struct mesh_err *err);
 /* Takes that back. False: it was not noted. */
 bool volume_disown(const char *dir, const char *name);
 /* Writes the stamp if it applies. A missing copy that was given up is disowned, and a missing folder may accept its path. */
-int volume_write_stamp(const char *dir, const struct md_stamp *stamp, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int volume_write_stamp(const char *dir, const struct md_stamp *stamp, struct mesh_err *err);
 /* Notes that the volume with this id has made the pass. */
-int volume_write_pass(const char *dir, const char *name, int64_t id, struct md_pass pass,
-                      struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int volume_write_pass(const char *dir, const char *name, int64_t id, struct md_pass pass,
+                                    struct mesh_err *err);
 /* Takes its passes from a volume that has no files. No other thread may be changing it. */
 void volume_forget_passes(const char *dir, const char *name);
 /* Creates a volume from v, which has a name. An existing volume is not changed. */
-int volume_make(const char *dir, const struct agent_volume *v, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int volume_make(const char *dir, const struct agent_volume *v, struct mesh_err *err);
 /* Replaces the description of an existing volume. */
-int volume_rewrite(const char *dir, const struct agent_volume *v, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int volume_rewrite(const char *dir, const struct agent_volume *v, struct mesh_err *err);
 /* Replaces its options by those of v. */
-int volume_write_options(const char *dir, const struct agent_volume *v, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int volume_write_options(const char *dir, const struct agent_volume *v, struct mesh_err *err);
 /* Removes a volume by renaming it; volumes_sweep deletes its files. */
-int volume_hide(const char *dir, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int volume_hide(const char *dir, const char *name, struct mesh_err *err);
 /* Deletes the files of removed volumes. */
 void volumes_sweep(const char *dir);
 /*

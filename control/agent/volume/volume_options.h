@@ -14,7 +14,7 @@ enum volume_kind {
 	VOLUME_MOUNTED, /* data on the file system that device names */
 };
 /* MESH_E_INVALID: an unknown option, or no device. */
-int volume_options_check(const struct str_map *options, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int volume_options_check(const struct str_map *options, struct mesh_err *err);
 enum volume_kind volume_kind_of(const struct str_map *options);
 /* Does the option o have this word, "ro"? */
 bool volume_has_flag(const struct str_map *options, const char *flag);

@@ -15,4 +15,4 @@
 /* Hides passwords in the addresses of a text, as those in errors are hidden. *text is on the heap, or NULL. */
 void mask_text(char **text);
 /* Changes the document in place, and only if it has something to hide. MESH_E_INVALID: it is no JSON. */
-int mask_json(struct buf *json, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int mask_json(struct buf *json, struct mesh_err *err);

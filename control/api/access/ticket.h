@@ -20,7 +20,7 @@ struct ticket {
 };
 void ticket_clear(struct ticket *t);
 /* The ticket of a read-only user is read-only. The caller frees *out. */
-int ticket_sign(const struct md_cluster *c, const struct ticket *t, char **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ticket_sign(const struct md_cluster *c, const struct ticket *t, char **out, struct mesh_err *err);
 /* It is valid as long as its user's certificate is. out must be zeroed; clear it also after an error. */
-int ticket_check(const struct md_cluster *c, const char *text, int64_t now, struct ticket *out,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ticket_check(const struct md_cluster *c, const char *text, int64_t now, struct ticket *out,
+                               struct mesh_err *err);

@@ -50,11 +50,11 @@ struct filters {
  * text may be NULL or empty: no filters. now_ns: for times given as "24h". out must be zeroed; clear it also after an
  * error.
  */
-int filters_parse(const char *text, const struct filter_def *defs, int64_t now_ns, struct filters *out,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int filters_parse(const char *text, const struct filter_def *defs, int64_t now_ns, struct filters *out,
+                                struct mesh_err *err);
 void filters_clear(struct filters *f);
 /* Reads the filters of a request. Nonzero: it has answered 400. */
-int req_filters(struct req *r, const struct filter_def *defs, struct filters *out) MESH_MUST_CHECK;
+[[nodiscard]] int req_filters(struct req *r, const struct filter_def *defs, struct filters *out);
 
 /* Does the object match all filters? facts: the struct that the table's offsets belong to. */
 bool filters_match(const struct filters *f, const void *facts);
@@ -64,6 +64,6 @@ struct str_list *filters_get(const struct filters *f, const char *key);
 /* Returns def when the filter is not given. */
 bool filters_bool(const struct filters *f, const char *key, bool def);
 /* Looks up the object that a filter "before" or "since" names; find returns its time. 0 without the filter. */
-int filters_refer(struct filters *f, const char *key,
-                  int (*find)(void *arg, const char *value, int64_t *at, struct mesh_err *err), void *arg,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int filters_refer(struct filters *f, const char *key,
+                                int (*find)(void *arg, const char *value, int64_t *at, struct mesh_err *err), void *arg,
+                                struct mesh_err *err);

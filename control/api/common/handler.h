@@ -28,11 +28,11 @@ void req_change(struct req *r, change_fn build, void (*finish)(struct req *r));
 void req_reply_ok(struct req *r);
 void req_reply_no_content(struct req *r);
 /* Compares ?version=N with the object's version. */
-int api_check_version(struct req *r, const struct md_meta *meta, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int api_check_version(struct req *r, const struct md_meta *meta, struct mesh_err *err);
 /* The object that api_find finds. NULL: it has answered with the error. */
 const void *need_object(struct req *r, enum store_kind k);
 /* Finds the object that the request's first argument names. */
-int api_find(struct req *r, enum store_kind k, const void **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int api_find(struct req *r, enum store_kind k, const void **out, struct mesh_err *err);
 /* Sets the engine's error text for a node that is not a manager. */
 int api_not_manager(struct api *a, struct mesh_err *err);
 void api_new_id(struct api *a, char out[MESH_ID_LEN + 1]);

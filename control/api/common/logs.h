@@ -17,7 +17,7 @@ struct log_request {
 	             1]; /* a followed service: tasks that start later are added; "": only the given tasks */
 };
 /* Reads the query's parameters. MESH_E_INVALID. */
-int log_request_parse(struct req *r, struct log_request *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int log_request_parse(struct req *r, struct log_request *out, struct mesh_err *err);
 /* Answers r with the log of this node's container. */
 void logs_of_container(struct req *r, const struct log_request *q, const struct agent_container *c);
 /*

@@ -7,7 +7,7 @@
 #include "control/model/stacks/follow.h"
 
 /* Checks the URL and the secret. */
-int notice_check(const struct store *s, const struct md_notify *n, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int notice_check(const struct store *s, const struct md_notify *n, struct mesh_err *err);
 /* Adds a post of the JSON to the webhook, signed if that has a secret. about has the post's id, time and number. */
 void notice_post(const struct store *s, const struct md_notify *n, const char *json, const struct post *about,
                  struct posts *out);

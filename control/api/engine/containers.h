@@ -72,7 +72,7 @@ void view_addresses(struct jw *w, const struct network_name *network, const stru
 void container_labels(const struct agent_container *c, struct str_map *out);
 
 /* The parameters h and w of a request to resize. */
-int req_terminal_size(struct req *r, uint16_t *rows, uint16_t *cols, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int req_terminal_size(struct req *r, uint16_t *rows, uint16_t *cols, struct mesh_err *err);
 
 /* exec.c: "ExecIDs", the commands that run in the container or are about to. */
 void view_exec_ids(struct jw *w, struct api *a, const struct agent_container *c);

@@ -8,12 +8,12 @@
 #include "base/core/schema.h"
 
 /* Refuses what the kernel would, with the engine's texts. Pure. */
-int run_limits_check(const json_t *host, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int run_limits_check(const json_t *host, struct mesh_err *err);
 /* Refuses sets of CPUs and memory nodes that this machine does not have. */
-int run_limits_available(const json_t *host, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int run_limits_available(const json_t *host, struct mesh_err *err);
 /* Refuses limits for which this machine's cgroups have no controller. */
 struct agent;
-int run_limits_enforced(const struct agent *a, const json_t *host, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int run_limits_enforced(const struct agent *a, const json_t *host, struct mesh_err *err);
 /* Names the hints that this machine's kernel does not take. */
 void run_limits_warn(const json_t *host, struct str_list *warnings);
 /* The limit in billionths of a CPU, which is given as such or as a quota; 0: none. host has been checked. */

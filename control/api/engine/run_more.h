@@ -8,5 +8,5 @@
 #include "control/image/images.h"
 
 /* MESH_E_NOT_FOUND: --volumes-from names no container. It creates no volume. */
-int run_more(struct agent *a, const json_t *body, const struct image *im, struct md_task *t,
-             struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int run_more(struct agent *a, const json_t *body, const struct image *im, struct md_task *t,
+                           struct mesh_err *err);

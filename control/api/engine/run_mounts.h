@@ -7,4 +7,4 @@
 #include "control/model/objects/common.h"
 
 /* Sets "Mounts" in the JSON of a ContainerSpec. cfg: the request; host: its HostConfig. */
-int run_mounts_put(json_t *spec, const json_t *cfg, const json_t *host, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int run_mounts_put(json_t *spec, const json_t *cfg, const json_t *host, struct mesh_err *err);

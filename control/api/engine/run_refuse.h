@@ -7,6 +7,6 @@
 #include "base/core/schema.h"
 
 /* Every member with a value is either supported, refused, or named in warnings. */
-int run_refuse(const json_t *cfg, struct str_list *warnings, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int run_refuse(const json_t *cfg, struct str_list *warnings, struct mesh_err *err);
 /* Is this member of HostConfig supported? */
 bool run_host_known(const char *key);

@@ -14,9 +14,9 @@
  * out must be zeroed; clear it also after an error. Networks are names here; ports whose host port is to be chosen have
  * published 0.
  */
-int run_spec_read(const json_t *body, struct md_task *out, struct str_list *warnings,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int run_spec_read(const json_t *body, struct md_task *out, struct str_list *warnings,
+                                struct mesh_err *err);
 /* again: enum md_again; most: the policy's MaximumRetryCount. */
-int run_retries_check(int again, int64_t most, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int run_retries_check(int again, int64_t most, struct mesh_err *err);
 /* A name must match [a-zA-Z0-9][a-zA-Z0-9_.-]+. */
-int run_name_check(const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int run_name_check(const char *name, struct mesh_err *err);

@@ -76,7 +76,7 @@ struct http_hooks {
 	void (*close)(struct api *a);
 };
 /* Starts the server of a, which has its loop and hooks. api_close frees a; after an error the caller does. */
-int api_server_open(struct api *a, const struct api_socket *at, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int api_server_open(struct api *a, const struct api_socket *at, struct mesh_err *err);
 
 /* Takes a body in pieces, at the handler's speed; nothing of it is kept. */
 struct body_ops {
@@ -128,7 +128,7 @@ struct req {
 /* Parses a large body on a thread and then calls then. False: the body is small, and left to req_parse. */
 bool api_parse_aside(struct req *r, void (*then)(struct req *r));
 /* The body as JSON, borrowed from r; MESH_E_INVALID. */
-int req_parse(struct req *r, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int req_parse(struct req *r, json_t **out, struct mesh_err *err);
 
 /* Count our open uv handles; api_close waits until all are closed. */
 void api_handle_opened(struct api *a);
@@ -153,11 +153,11 @@ void req_query_all(struct req *r, const char *key, struct str_list *out);
 /* In the engine's way: absent, "", 0, no, false and none are false. */
 bool req_flag(struct req *r, const char *key);
 /* A number of the query; def when absent. MESH_E_INVALID. */
-int req_number(struct req *r, const char *key, int64_t def, int64_t *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int req_number(struct req *r, const char *key, int64_t def, int64_t *out, struct mesh_err *err);
 /* A time of the query; 0 when absent. MESH_E_INVALID. */
-int req_time(struct req *r, const char *key, int64_t *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int req_time(struct req *r, const char *key, int64_t *out, struct mesh_err *err);
 /* Decodes the body into obj. Unknown members go to r->warnings and the log. Nonzero: it has answered 400. */
-int req_decode(struct req *r, const struct schema *s, void *obj) MESH_MUST_CHECK;
+[[nodiscard]] int req_decode(struct req *r, const struct schema *s, void *obj);
 /* The same into a new object, which r owns as r->data. NULL: it has answered 400. */
 void *req_decode_data(struct req *r, const struct schema *s);
 /* The body as a JSON tree, {} when it is empty. NULL: it has answered 400. The caller calls json_decref. */

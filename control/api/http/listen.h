@@ -10,8 +10,7 @@
 #include "control/api/http/http.h"
 
 /* Returns the listening descriptor, which the caller owns, or an error: -EADDRINUSE when a daemon answers there. */
-int listener_open(struct api *a, const struct api_socket *s, struct listener **out,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int listener_open(struct api *a, const struct api_socket *s, struct listener **out, struct mesh_err *err);
 void listener_watch(struct listener *l);
 /* Removes the socket's file, unless a keeper holds the socket. */
 void listener_close(struct listener *l);

@@ -21,8 +21,7 @@ void image_event(struct api *a, const char *action, const char *id, const char *
 void images_gone_write(struct jw *w, struct api *a, const struct images_gone *g, const char *id);
 
 /* A manager's call "prune-images" (control/model/wire/wire.h) on this node. w gets the answer of /images/prune. */
-int api_images_prune_call(struct api *a, const struct str_list *args, struct jw *w,
-                          struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int api_images_prune_call(struct api *a, const struct str_list *args, struct jw *w, struct mesh_err *err);
 
 /*
  * The answer to a pull, push or load. Its stream begins with the first line of progress, so an earlier failure is
@@ -47,6 +46,6 @@ bool need_images(struct req *r);
  * Applies a line of a Dockerfile (CMD, ENV, ...) to an image's "config", for the option -c of docker commit and docker
  * import.
  */
-int image_config_change(json_t *config, const char *line, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int image_config_change(json_t *config, const char *line, struct mesh_err *err);
 /* Applies the members of the Config in the body of a request to commit (nullable). */
 void image_config_merge(json_t *config, json_t *given);

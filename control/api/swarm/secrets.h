@@ -10,5 +10,5 @@ void *api_secret_add(struct api *api, const struct admission *a, enum store_kind
                      struct mesh_err *err);
 /* Gives the one with the spec's name the spec's labels, unless it has them. */
 int api_secret_relabel(const struct admission *a, enum store_kind k, const json_t *spec, struct mesh_err *err);
-int api_secret_check_removal(const struct store *s, enum store_kind k, const void *o,
-                             struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int api_secret_check_removal(const struct store *s, enum store_kind k, const void *o,
+                                           struct mesh_err *err);

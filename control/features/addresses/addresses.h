@@ -20,21 +20,21 @@
 /* ---- requests.c ---- */
 
 /* By address, in any spelling, or by id. */
-int address_find(const struct store *s, const char *ref, const struct md_address **out,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int address_find(const struct store *s, const char *ref, const struct md_address **out,
+                               struct mesh_err *err);
 /* asked: its addr, routed and constraints count. Appends to warnings. */
-int address_create(struct store_tx *tx, const char *id, const struct md_address *asked, struct str_list *warnings,
-                   struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int address_create(struct store_tx *tx, const char *id, const struct md_address *asked,
+                                 struct str_list *warnings, struct mesh_err *err);
 /* to: NULL for the best of the other nodes. Changes nothing if to holds it already. */
-int address_move(struct store_tx *tx, const struct md_address *a, const struct md_node *to,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int address_move(struct store_tx *tx, const struct md_address *a, const struct md_node *to,
+                               struct mesh_err *err);
 /* force: also if services name it. */
-int address_remove(struct store_tx *tx, const struct md_address *a, bool force, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int address_remove(struct store_tx *tx, const struct md_address *a, bool force, struct mesh_err *err);
 /* Appends the names of the services that name it for a port, their names or their way out. A range does not count. */
 void address_services(const struct store *s, const struct md_address *a, struct str_list *out);
 /* Refuses a network whose subnet contains an address of the cluster. */
-int address_check_network(const struct store *s, const struct md_network_spec *spec,
-                          struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int address_check_network(const struct store *s, const struct md_network_spec *spec,
+                                        struct mesh_err *err);
 
 /* ---- nodes.c ---- */
 

@@ -5,8 +5,8 @@
 #include "control/manager/admission/admission.h"
 
 /* old: NULL for a new service. */
-int egress_admit(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int egress_admit(const struct admission *a, const struct md_service_spec *spec,
+                               const struct md_service *old, struct mesh_err *err);
 /* Does the task need ports of an address on its node? t may be NULL. */
 bool egress_sends(const struct md_task *t);
 /* Makes the senders of all addresses agree with the tasks. A node keeps its index, and so its ports. */

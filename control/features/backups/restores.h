@@ -20,9 +20,9 @@ struct restore_report {
 extern const struct schema restore_report_schema;
 
 /* Adds the report to the restore that is unfinished, or else begins another one. */
-int restore_note(struct store_tx *tx, const struct restore_report *report, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int restore_note(struct store_tx *tx, const struct restore_report *report, struct mesh_err *err);
 /* Gives up the saved copies that have not arrived, and activates the nodes that wait for them. */
-int restore_abandon(struct store_tx *tx, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int restore_abandon(struct store_tx *tx, struct mesh_err *err);
 /* Removes the labels of a restore from the nodes, unless a saved copy still waits. Paused nodes stay paused. */
 void restore_drop_labels(struct store_tx *tx);
 

@@ -26,7 +26,7 @@ static inline const struct md_backup *backup_get(const struct store *s)
 }
 
 /* Changes the settings that `given` has. A webhook without a URL is removed. */
-int backup_configure(struct store_tx *tx, const struct md_backup *given, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int backup_configure(struct store_tx *tx, const struct md_backup *given, struct mesh_err *err);
 /* Returns the repository's address without what may be a credential. The caller frees it. */
 char *backup_repository_shown(const struct md_backup *b);
 

@@ -11,7 +11,7 @@ struct bench_pair {
 };
 
 /* from and to are names or ids. Without them, the node self sends to the first other one by name that is ready. */
-int bench_choose_nodes(const struct store *s, const char *self, const char *from, const char *to,
-                       struct bench_pair *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int bench_choose_nodes(const struct store *s, const char *self, const char *from, const char *to,
+                                     struct bench_pair *out, struct mesh_err *err);
 /* The first address of a subnet that no network and no route of the two has; NULL: there is none. It is static. */
 const char *bench_choose_subnet(const struct store *s, const struct bench_pair *pair);

@@ -96,5 +96,5 @@ extern const struct schema bench_order_schema, bench_side_schema, bench_path_sch
 	bench_result_schema;
 
 /* These check foreign bytes. out must be zeroed, and cleared also after an error. */
-int bench_order_parse(const char *json, struct bench_order *out, struct mesh_err *err) MESH_MUST_CHECK;
-int bench_report_decode(const void *p, size_t n, struct bench_report *out) MESH_MUST_CHECK;
+[[nodiscard]] int bench_order_parse(const char *json, struct bench_order *out, struct mesh_err *err);
+[[nodiscard]] int bench_report_decode(const void *p, size_t n, struct bench_report *out);

@@ -5,5 +5,5 @@
 #include "control/manager/admission/admission.h"
 
 /* The caller has checked the spec's labels. old is NULL for a new service. */
-int door_admit(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
-               struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int door_admit(const struct admission *a, const struct md_service_spec *spec,
+                             const struct md_service *old, struct mesh_err *err);

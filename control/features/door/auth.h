@@ -9,8 +9,8 @@
 #include "control/manager/admission/admission.h"
 
 /* Adds each user of the route's auth.basic to out, with the hash as value. labels are those of its service. */
-int auth_users(const struct store *s, const struct str_map *labels, const struct md_http *r, struct str_map *out,
-               struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int auth_users(const struct store *s, const struct str_map *labels, const struct md_http *r,
+                             struct str_map *out, struct mesh_err *err);
 /*
  * Returns the service that auth.forward names, and sets port to that of its URL. Returns NULL after an error, and
  * also if the route has no such option.
@@ -18,8 +18,8 @@ int auth_users(const struct store *s, const struct str_map *labels, const struct
 const struct md_service *auth_service(const struct store *s, const struct str_map *labels, const struct md_http *r,
                                       uint32_t *port, struct mesh_err *err);
 /* Fails if the route lets nobody in, because a secret or its login service cannot be used. */
-int auth_fault(const struct store *s, const struct str_map *labels, const struct md_http *r,
-               struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int auth_fault(const struct store *s, const struct str_map *labels, const struct md_http *r,
+                             struct mesh_err *err);
 /* Would a split of the first service lead past the authentication of the second? */
 bool auth_is_bypassed(const struct str_map *owner, const struct str_map *target);
-int auth_admit(const struct admission *a, const struct md_service_spec *spec, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int auth_admit(const struct admission *a, const struct md_service_spec *spec, struct mesh_err *err);

@@ -12,8 +12,8 @@
  * Sets *pem to the root certificates, encoded anew, or to NULL if the route names none. The caller frees the text.
  * labels are those of the route's service.
  */
-int roots_of_route(const struct store *s, const struct str_map *labels, const struct md_http *r, char **pem,
-                   struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int roots_of_route(const struct store *s, const struct str_map *labels, const struct md_http *r,
+                                 char **pem, struct mesh_err *err);
 /* Works like roots_of_route, for the authorities of the clients' certificates (auth.client). */
-int roots_of_clients(const struct store *s, const struct str_map *labels, const struct md_http *r, char **pem,
-                     struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int roots_of_clients(const struct store *s, const struct str_map *labels, const struct md_http *r,
+                                   char **pem, struct mesh_err *err);

@@ -8,4 +8,4 @@
 /* Returns NULL if all settings have their defaults. */
 const struct md_door_setup *door_setup_of(const struct store *s);
 /* Replaces all settings. Returns MESH_E_INVALID if one is wrong, or if a node's version would ignore them. */
-int door_setup_change(struct store_tx *tx, const struct md_door_setup *given, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int door_setup_change(struct store_tx *tx, const struct md_door_setup *given, struct mesh_err *err);

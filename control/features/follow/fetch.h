@@ -28,8 +28,8 @@ extern const struct schema follow_result_schema;
 bool follow_builds(const struct md_follow_status *st);
 /* The pause after a restore holds a stack until its owner asks to follow it again. */
 bool follow_is_held(const struct store *s, const struct md_follow *f);
-int follow_job_input(const struct store *s, const struct md_follow *f, const char *folder, struct buf *out,
-                     struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int follow_job_input(const struct store *s, const struct md_follow *f, const char *folder,
+                                   struct buf *out, struct mesh_err *err);
 /* Stores the result of a job that was started for the present state of f. A poll without news changes nothing. */
 void follow_job_ended(struct store_tx *tx, const struct md_follow *f, const struct follow_result *r);
 /* Stores how the release of the commit has ended, if it has. */

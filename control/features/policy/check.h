@@ -36,8 +36,8 @@ struct policy_verdicts {
  * Reads "db", an address of either protocol, "outside" or "dns:NAME", each with or without :PORT. *port stays as it is
  * without one. MESH_E_INVALID, MESH_E_NOT_FOUND.
  */
-int policy_end_parse(const struct store *s, const char *word, struct policy_end *out, uint32_t *port,
-                     struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int policy_end_parse(const struct store *s, const char *word, struct policy_end *out, uint32_t *port,
+                                   struct mesh_err *err);
 /* Is it one address outside, and neither a name nor everybody there? */
 bool policy_end_is_address(const struct policy_end *end);
 /* Returns the end for a valid host name or pattern, whose address is not known. */

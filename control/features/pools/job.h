@@ -43,7 +43,7 @@ struct pool_job {
 	struct pool_result *result; /* NULL: it has not ended */
 };
 
-int pool_job_input(const struct store *s, const struct pool_job *job, struct buf *out,
-                   struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int pool_job_input(const struct store *s, const struct pool_job *job, struct buf *out,
+                                 struct mesh_err *err);
 /* Reads a child's output. Output that lacks what the verb promises becomes a result with an error. */
 void pool_job_output(enum pool_verb verb, const void *p, size_t n, struct pool_result *out);

@@ -9,8 +9,7 @@
 #define REBOOT_GRACE_NS (60 * NS_PER_SEC)  /* A new leader waits this long for a node before it gives up. */
 
 /* Queues the node, unless its reboot is under way. Fails with MESH_E_CONFLICT if reboot_refusal() has a reason. */
-int reboot_request(struct store_tx *tx, const struct md_node *n, bool if_required,
-                   struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int reboot_request(struct store_tx *tx, const struct md_node *n, bool if_required, struct mesh_err *err);
 /* Cancels all reboots that have not begun, with why as their message. */
 void reboots_cancel_waiting(struct store_tx *tx, const char *why);
 /* Marks failed reboots as cancelled, once a user has seen them. They keep their messages. */

@@ -14,7 +14,7 @@ struct reboot_window {
 	char zone[64];
 };
 
-int reboot_window_parse(const char *text, struct reboot_window *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int reboot_window_parse(const char *text, struct reboot_window *out, struct mesh_err *err);
 /* Returns whether the window is open at local, which counts seconds since 1970 on a clock of the window's zone. */
 bool reboot_window_open(const struct reboot_window *w, int64_t local);
 /* Returns for how many seconds an open window has been open. */

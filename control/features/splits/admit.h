@@ -5,5 +5,5 @@
 #include "control/manager/admission/admission.h"
 
 /* The spec's labels have been checked. old: NULL for a new service. */
-int splits_admit(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int splits_admit(const struct admission *a, const struct md_service_spec *spec,
+                               const struct md_service *old, struct mesh_err *err);

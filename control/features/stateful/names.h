@@ -11,7 +11,7 @@ struct md_member;
 char *member_name(const struct store *s, const struct md_service *svc, const struct md_member *m);
 
 /* Refuses the spec of a stateful service unless its hostname gives each slot a lasting name of its own. */
-int member_names_admit(const struct md_service_spec *spec, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int member_names_admit(const struct md_service_spec *spec, struct mesh_err *err);
 
 extern const struct world_kind member_names_kinds[];
 void member_names_mark(struct disp *d, const struct store_event *ev);

@@ -13,5 +13,5 @@ enum { LAYER_DIR, LAYER_RECIPE, LAYER_HASH, LAYER_BLOB, LAYER_SIZE, LAYER_ARGS }
 /* args stay. Returns the number of layers, which is 0 without this call. */
 size_t archive_init(char *const *args);
 /* *fd: a pipe with the archive, which the caller closes. */
-int archive_start(size_t layer, int *fd, struct mesh_err *err) MESH_MUST_CHECK;
-int archive_wait(struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int archive_start(size_t layer, int *fd, struct mesh_err *err);
+[[nodiscard]] int archive_wait(struct mesh_err *err);

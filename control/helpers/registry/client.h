@@ -87,8 +87,8 @@ void attempt_add_refusal(struct attempt *a, const char *p, size_t n);
 char *attempt_pause_text(const struct attempt *a);
 
 /* ref: a complete name, or "HOST/" for a login. config is borrowed. No other function reads a file. */
-int client_init(struct client *c, const char *ref, const struct client_config *config,
-                struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int client_init(struct client *c, const char *ref, const struct client_config *config,
+                              struct mesh_err *err);
 void client_fini(struct client *c);
 /*
  * If a mirror has failed with err, clears err and turns to the next mirror or to the registry. False: the registry
@@ -103,20 +103,20 @@ CURL *client_request(struct client *c, struct attempt *a, const char *path);
  * has failed, and err has the cause. CLIENT_MISSING: the registry does not have what was asked for; err has its words, if any.
  * MESH_E_NOT_FOUND: it cannot be reached. MESH_E_EXHAUSTED: it limits the requests.
  */
-int client_assess(struct attempt *a, CURL *curl, CURLcode rc, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int client_assess(struct attempt *a, CURL *curl, CURLcode rc, struct mesh_err *err);
 
 /* Gets a document of at most max bytes. header: a line such as "Accept: ...", or NULL. type: its media type, or NULL. */
-int client_get(struct client *c, const char *path, const char *header, size_t max, struct buf *out, char type[96],
-               struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int client_get(struct client *c, const char *path, const char *header, size_t max, struct buf *out,
+                             char type[96], struct mesh_err *err);
 /*
  * Asks for the digest of a document with HEAD. If the registry does not tell it that way, digest is "", and the document
  * is got as with client_get.
  */
-int client_head(struct client *c, const char *path, const char *header, size_t max, struct buf *out, char type[96],
-                char digest[72], struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int client_head(struct client *c, const char *path, const char *header, size_t max, struct buf *out,
+                              char type[96], char digest[72], struct mesh_err *err);
 /* Uploads a blob, unless the repository has it. */
-int client_put_blob(struct client *c, const char *digest, const void *data, size_t n,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int client_put_blob(struct client *c, const char *digest, const void *data, size_t n,
+                                  struct mesh_err *err);
 /* reference: a tag or a digest. MESH_E_UNSUPPORTED: the registry may take the manifest in another format. */
-int client_put_manifest(struct client *c, const char *reference, const char *type, const struct buf *manifest,
-                        struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int client_put_manifest(struct client *c, const char *reference, const char *type,
+                                      const struct buf *manifest, struct mesh_err *err);

@@ -16,13 +16,13 @@ struct folder_config {
 	const char *ref, *dir, *keep, *have, *store;
 };
 /* Makes the layout's directories and takes its lock, if there is a dir. Call it before monitor_start. c stays. */
-int folder_open(const struct folder_config *c, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int folder_open(const struct folder_config *c, struct mesh_err *err);
 /* False: the lock's file has been removed. The confined process calls this. */
 bool folder_is_wanted(void);
 
 /* The answers to the requests of these names. */
 bool folder_has(const char *hex);
 bool folder_read_stored(enum request_kind kind, const char *hex, struct buf *out);
-int folder_put(enum request_kind kind, const struct buf *document, struct mesh_err *err) MESH_MUST_CHECK;
-int folder_open_layer(const char *hex, int64_t size, int *fd, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int folder_put(enum request_kind kind, const struct buf *document, struct mesh_err *err);
+[[nodiscard]] int folder_open_layer(const char *hex, int64_t size, int *fd, struct mesh_err *err);
 void folder_forget_layer(const char *hex);

@@ -13,5 +13,5 @@ struct fetch {
 	int64_t size;
 };
 /* Writes the layers to files of the monitor. begun is called when all have one, which then only grows. */
-int layers_fetch(struct client *c, const struct fetch *v, size_t n, void (*begun)(void),
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int layers_fetch(struct client *c, const struct fetch *v, size_t n, void (*begun)(void),
+                               struct mesh_err *err);

@@ -12,7 +12,7 @@
 #include "control/helpers/registry/request.h"
 
 /* Returns only in the child, or with an error. The parent serves it, and exits with its status. */
-int monitor_start(struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int monitor_start(struct mesh_err *err);
 
 /* ---- the child ---- */
 
@@ -21,4 +21,4 @@ int monitor_ask(enum request_kind kind, const char *hex, int64_t number, int *fd
 /* For REQUEST_STORED_*: replaces the content of out. False: the node has no such document. */
 bool monitor_get(enum request_kind kind, const char *hex, struct buf *out);
 /* For REQUEST_PUT_*. */
-int monitor_put(enum request_kind kind, const struct buf *document, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int monitor_put(enum request_kind kind, const struct buf *document, struct mesh_err *err);

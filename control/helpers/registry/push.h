@@ -5,6 +5,6 @@
 #include "control/helpers/registry/client.h"
 
 /* Opens FILE and reads CONFIG, which needs root. args: those after REF (registry.h); they stay. */
-int push_open(char *const *args, size_t layers, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int push_open(char *const *args, size_t layers, struct mesh_err *err);
 /* reference: a tag or a digest. */
-int push_image(struct client *c, const char *reference, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int push_image(struct client *c, const char *reference, struct mesh_err *err);

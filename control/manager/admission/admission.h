@@ -23,22 +23,22 @@ struct admission {
 };
 
 /* A spec without a name gets a random one. id: of the new service. */
-int admission_create_service(const struct admission *a, const struct md_service_spec *spec, struct mesh_rng *rng,
-                             char id[MESH_ID_LEN + 1], struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int admission_create_service(const struct admission *a, const struct md_service_spec *spec,
+                                           struct mesh_rng *rng, char id[MESH_ID_LEN + 1], struct mesh_err *err);
 /* previous_auth: registry credentials that spec omits are those of the previous spec, not of the present one. */
-int admission_update_service(const struct admission *a, const struct md_service *old,
-                             const struct md_service_spec *spec, bool previous_auth,
-                             struct mesh_err *err) MESH_MUST_CHECK;
-int admission_rollback_service(const struct admission *a, const struct md_service *old,
-                               struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int admission_update_service(const struct admission *a, const struct md_service *old,
+                                           const struct md_service_spec *spec, bool previous_auth,
+                                           struct mesh_err *err);
+[[nodiscard]] int admission_rollback_service(const struct admission *a, const struct md_service *old,
+                                             struct mesh_err *err);
 /* number: of a spec in the service's history (control/model/stacks/history.h). If that spec is in force, nothing changes. */
-int admission_rollback_service_to(const struct admission *a, const struct md_service *old, uint64_t number,
-                                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int admission_rollback_service_to(const struct admission *a, const struct md_service *old,
+                                                uint64_t number, struct mesh_err *err);
 /* Adds the errors of all checks that do not depend on each other. old: NULL for a new service. */
 void admission_list_errors(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
                            struct str_list *all);
 /* The features' part of the checks above. old: NULL for a new service. */
-int admission_check_features(const struct admission *a, const struct md_service_spec *spec,
-                             const struct md_service *old, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int admission_check_features(const struct admission *a, const struct md_service_spec *spec,
+                                           const struct md_service *old, struct mesh_err *err);
 /* The part of a rollback that checks nothing: exchanges spec and previous_spec, which must exist. */
 void admission_swap_specs(struct md_service *s);

@@ -5,8 +5,7 @@
 #include "control/manager/store/store.h"
 
 /* For a network of any driver. */
-int admission_check_lan(const struct store *s, const struct md_network_spec *spec,
-                        struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int admission_check_lan(const struct store *s, const struct md_network_spec *spec, struct mesh_err *err);
 /* For a service whose networks are resolved. warnings may be NULL. */
-int admission_check_lan_service(const struct store *s, const struct md_service_spec *spec, struct str_list *warnings,
-                                struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int admission_check_lan_service(const struct store *s, const struct md_service_spec *spec,
+                                              struct str_list *warnings, struct mesh_err *err);

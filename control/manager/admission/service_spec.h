@@ -6,14 +6,14 @@
 #include "control/model/objects/container_spec.h"
 
 /* Fills in the defaults that the engine shows, and checks each field. MESH_E_INVALID, MESH_E_UNSUPPORTED. */
-int service_spec_check(struct md_service_spec *s, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int service_spec_check(struct md_service_spec *s, struct mesh_err *err);
 /* With the engine's error texts; of_service: those for a service's spec, else for a container. */
-int health_check(const struct md_health *h, bool of_service, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int health_check(const struct md_health *h, bool of_service, struct mesh_err *err);
 /* Names of services and networks: 63 letters, digits, '-' and '_', beginning and ending with one of the first two. */
-int admission_check_name(const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int admission_check_name(const char *name, struct mesh_err *err);
 /* Adds a warning for each field that the engine supports and that is ignored here. */
 void service_spec_warn(const struct md_service_spec *s, struct str_list *warnings);
 /* Replaces network names by ids and moves all networks to the task's spec; checks that secrets and configs exist. */
-int service_spec_resolve(const struct store *s, struct md_service_spec *spec, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int service_spec_resolve(const struct store *s, struct md_service_spec *spec, struct mesh_err *err);
 /* Chooses a name that no service has, like "brave_heron". */
 void service_spec_name(struct md_service_spec *spec, const struct store *s, struct mesh_rng *rng);

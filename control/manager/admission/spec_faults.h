@@ -10,14 +10,14 @@
 
 #include "control/model/objects/common.h"
 
-int spec_refuse_container(const struct md_task_spec *t, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int spec_refuse_container(const struct md_task_spec *t, struct mesh_err *err);
 /* old: the stored spec; NULL for a new service. */
-int spec_refuse_service(const struct md_service_spec *s, const struct md_service_spec *old,
-                        struct mesh_err *err) MESH_MUST_CHECK;
-int spec_refuse_endpoint(const struct md_network_config *c, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int spec_refuse_service(const struct md_service_spec *s, const struct md_service_spec *old,
+                                      struct mesh_err *err);
+[[nodiscard]] int spec_refuse_endpoint(const struct md_network_config *c, struct mesh_err *err);
 /* A name for a line of a container's files. what: "hostname". */
-int spec_refuse_name(const char *what, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int spec_refuse_name(const char *what, const char *name, struct mesh_err *err);
 /* Driver options of a new network. own: it is one of this node. */
-int spec_refuse_network(const struct str_map *options, bool own, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int spec_refuse_network(const struct str_map *options, bool own, struct mesh_err *err);
 /* A member of a request that meshd does not know is refused if it restricts something. path: "HostConfig.CpuCount". */
-int spec_refuse_unknown(const char *path, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int spec_refuse_unknown(const char *path, struct mesh_err *err);

@@ -57,15 +57,15 @@ void alloc_former_del(struct alloc *a, const struct md_former *f);
 /* Is it an overlay network? Others get no addresses here. */
 bool alloc_network_ours(const struct md_network_spec *spec);
 /* Fills vni and ipam (subnet, gateway). MESH_E_EXHAUSTED, MESH_E_CONFLICT, MESH_E_INVALID. */
-int alloc_network(struct alloc *a, struct md_network *n, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int alloc_network(struct alloc *a, struct md_network *n, struct mesh_err *err);
 /* Gives a network that has its IPv4 subnet an unused IPv6 prefix, or takes that away. */
 void alloc_network_ipv6(const struct alloc *a, struct md_network *n, bool on);
 /* Does the service have all it needs, so that alloc_service would change nothing? Cheap. */
 bool alloc_service_done(const struct alloc *a, const struct md_service *s);
 /* Makes endpoint match the spec. Keeps ports and VIPs that still fit. */
-int alloc_service(struct alloc *a, struct md_service *s, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int alloc_service(struct alloc *a, struct md_service *s, struct mesh_err *err);
 /* Adds an address on each overlay of the spec and, if the task publishes ports there, on the ingress network. */
-int alloc_task(struct alloc *a, struct md_task *t, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int alloc_task(struct alloc *a, struct md_task *t, struct mesh_err *err);
 
 /* ---- addresses of the ingress network that no service and no task holds ---- */
 
@@ -84,8 +84,7 @@ bool alloc_task_room(const struct alloc *a, const struct md_task *t);
 
 /* The name of the service that publishes a port (protocol << 16 | port) on every node, or NULL. */
 const char *alloc_publisher(const struct alloc *a, uint32_t port);
-int alloc_check_network(const struct alloc *a, const struct md_network_spec *spec,
-                        struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int alloc_check_network(const struct alloc *a, const struct md_network_spec *spec, struct mesh_err *err);
 /* Does the subnet overlap a link or route of the node? *what: which one. */
 bool alloc_node_covered(const struct md_node *n, const char *subnet, struct cidr *what);
 /* How many VIPs and tasks have an address of the network. */

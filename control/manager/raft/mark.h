@@ -36,7 +36,6 @@ struct raft_mark raft_mark_decode(const void *p, size_t n);
 
 struct raft_mark raft_mark_read(const char *dir);
 /* *fd: -1 at first; the caller closes it. sync: the mark is durable on return. 0 or -errno. */
-int raft_mark_write(const char *dir, int *fd, const struct raft_mark *m, bool sync,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int raft_mark_write(const char *dir, int *fd, const struct raft_mark *m, bool sync, struct mesh_err *err);
 /* For a log that begins anew: what it holds is all there is. */
 void raft_mark_remove(const char *dir);

@@ -49,7 +49,7 @@ struct raft_conf {
 const struct raft_member *raft_member_get(const struct raft_conf *c, uint64_t id);
 /* Format: u8 count, then for each member u64 id, u8 voter. */
 void raft_conf_encode(const struct raft_conf *c, struct buf *out);
-int raft_conf_decode(struct raft_conf *c, const void *p, size_t n) MESH_MUST_CHECK;
+[[nodiscard]] int raft_conf_decode(struct raft_conf *c, const void *p, size_t n);
 
 enum raft_msg_type {
 	RAFT_MSG_PREVOTE = 1,
@@ -87,7 +87,7 @@ struct raft_msg {
 /* Format: see message.c. The receiver checks cluster. */
 void raft_msg_encode(const struct raft_msg *m, uint64_t cluster, struct buf *out);
 /* MESH_E_CORRUPT, MESH_E_VERSION. m->data borrows from p. After 0, m needs raft_msg_fini. */
-int raft_msg_decode(struct raft_msg *m, uint64_t *cluster, const void *p, size_t n) MESH_MUST_CHECK;
+[[nodiscard]] int raft_msg_decode(struct raft_msg *m, uint64_t *cluster, const void *p, size_t n);
 void raft_msg_fini(struct raft_msg *m);
 
 /* ---- effects ---- */
@@ -167,7 +167,7 @@ void raft_persisted(struct raft *r, uint64_t seq, int64_t now);
  * On the leader, appends to the log at *index. Errors: MESH_E_NO_LEADER; -EAGAIN: too many uncommitted entries.
  * Call raft_flush after the last proposal of a batch, to send them together.
  */
-int raft_propose(struct raft *r, const void *p, size_t n, uint64_t *index) MESH_MUST_CHECK;
+[[nodiscard]] int raft_propose(struct raft *r, const void *p, size_t n, uint64_t *index);
 void raft_flush(struct raft *r);
 
 enum raft_change { RAFT_ADD, RAFT_PROMOTE, RAFT_REMOVE };
@@ -175,14 +175,14 @@ enum raft_change { RAFT_ADD, RAFT_PROMOTE, RAFT_REMOVE };
  * Starts a membership change; RAFT_FX_DONE follows once it is applied or has failed. Promotion waits for the learner to
  * catch up. MESH_E_CONFLICT while another runs, MESH_E_NO_LEADER, MESH_E_NOT_FOUND, MESH_E_INVALID, MESH_E_EXHAUSTED.
  */
-int raft_change(struct raft *r, enum raft_change what, uint64_t id, uint64_t ctx, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int raft_change(struct raft *r, enum raft_change what, uint64_t id, uint64_t ctx, struct mesh_err *err);
 /*
  * to: 0: whoever is most up to date, and another one if that one is lost or does not take over. Entries are taken until somebody
  * lacks little, for which it waits if the others will then be a majority without this member. Ends with RAFT_FX_DONE.
  */
-int raft_transfer(struct raft *r, uint64_t to, uint64_t ctx, int64_t now, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int raft_transfer(struct raft *r, uint64_t to, uint64_t ctx, int64_t now, struct mesh_err *err);
 /* Call raft_flush after the last of a batch: one round of messages confirms the leadership for all of them. */
-int raft_read(struct raft *r, uint64_t ctx) MESH_MUST_CHECK;
+[[nodiscard]] int raft_read(struct raft *r, uint64_t ctx);
 
 /*
  * A snapshot up to index is on disk. Drops older entries, except the last ones, at most keep and keep_bytes, for slow

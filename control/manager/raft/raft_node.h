@@ -58,8 +58,8 @@ typedef void (*raft_propose_cb)(void *arg, int status, uint64_t index, const str
  * cut off; other damage is MESH_E_CORRUPT, another layout MESH_E_VERSION, a lock held by another process -EBUSY. A log that
  * is gone or short opens, and raft_node_log_lost says so.
  */
-int raft_node_open(uv_loop_t *loop, const struct raft_node_config *c, bool bootstrap, struct raft_node **out,
-                   struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int raft_node_open(uv_loop_t *loop, const struct raft_node_config *c, bool bootstrap,
+                                 struct raft_node **out, struct mesh_err *err);
 /* Does dir hold a sealed log, which cannot be read without the data key? */
 bool raft_node_sealed(const char *dir);
 /* Calls cb (may be NULL) once n is freed. */

@@ -24,13 +24,13 @@ struct raft_seed_config {
 	void *arg;
 };
 /* Of apply's refusals only MESH_E_CORRUPT ends it. Errors as of raft_node_open. */
-int raft_seed_open(const struct raft_seed_config *c, struct raft_seed **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int raft_seed_open(const struct raft_seed_config *c, struct raft_seed **out, struct mesh_err *err);
 /* Of the last entry; 0: the directory is empty. */
 uint64_t raft_seed_index(const struct raft_seed *s);
 /*
  * The log becomes a snapshot of data, whose only member is member. It goes on after the last entry, or after index when
  * that is later, with a term that is later than any in the log and than term. data is emptied.
  */
-int raft_seed_write(struct raft_seed *s, uint64_t member, uint64_t index, uint64_t term, struct buf *data,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int raft_seed_write(struct raft_seed *s, uint64_t member, uint64_t index, uint64_t term, struct buf *data,
+                                  struct mesh_err *err);
 void raft_seed_close(struct raft_seed *s);

@@ -59,8 +59,8 @@ bool wal_sealed(const char *dir);
  * Creates dir if missing, locks it, reads all files, cuts off an incomplete last write. key is borrowed until
  * wal_close. -EBUSY, MESH_E_CORRUPT, MESH_E_VERSION, -errno.
  */
-int wal_open(const char *dir, uint64_t cluster, const struct seal_key *key, struct wal **out,
-             struct wal_content *content, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int wal_open(const char *dir, uint64_t cluster, const struct seal_key *key, struct wal **out,
+                           struct wal_content *content, struct mesh_err *err);
 void wal_close(struct wal *w);
 /* Where a log ends. */
 struct wal_end {
@@ -87,19 +87,19 @@ void wal_batch_reset(struct wal_batch *b, uint64_t index, uint64_t term);
  * Returns 0 once the batch is durable. -ENOSPC, also for -EDQUOT and -EFBIG: nothing was written, and writing may be
  * tried again. After any other error the log must not be used.
  */
-int wal_write(struct wal *w, struct wal_batch *b, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int wal_write(struct wal *w, struct wal_batch *b, struct mesh_err *err);
 /*
  * The next segment, full of zeros: writing over what is on disk already makes no work for the file system's journal.
  * Wanted says, between writes, that the newest one is half full. Make runs beside everything and returns a descriptor or
  * -errno, which take is given, between writes.
  */
 bool wal_spare_wanted(const struct wal *w);
-int wal_spare_make(const struct wal *w) MESH_MUST_CHECK;
+[[nodiscard]] int wal_spare_make(const struct wal *w);
 void wal_spare_take(struct wal *w, int made);
 /* How long the last wal_write waited for the disk. */
 int64_t wal_sync_ns(const struct wal *w);
 /* Returns 0 once the snapshot is durable, and removes older ones but keep_old. After an error nothing of it remains. */
-int wal_snapshot_write(struct wal *w, const struct wal_snapshot *s, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int wal_snapshot_write(struct wal *w, const struct wal_snapshot *s, struct mesh_err *err);
 /* Removes segments whose entries are all at or before index. Not during wal_write. */
 void wal_compact(struct wal *w, uint64_t index);
 /*
@@ -122,10 +122,10 @@ struct wal_file {
  * Reads one segment. last: it is the newest, so its end may be incomplete; *keep is the length of the valid part.
  * batch: number of the last batch before it, 0 if unknown; updated.
  */
-int wal_segment_decode(const struct wal_file *f, bool last, uint32_t *batch, struct wal_content *c, uint64_t *max_index,
-                       size_t *keep, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int wal_segment_decode(const struct wal_file *f, bool last, uint32_t *batch, struct wal_content *c,
+                                     uint64_t *max_index, size_t *keep, struct mesh_err *err);
 void wal_snapshot_encode(const struct wal_snapshot *s, uint64_t cluster, const struct seal_key *key, struct buf *out);
-int wal_snapshot_decode(const struct wal_file *f, struct wal_snapshot *s, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int wal_snapshot_decode(const struct wal_file *f, struct wal_snapshot *s, struct mesh_err *err);
 
 /* For tests: bytes that can still be written before -ENOSPC; negative: no limit. */
 extern int64_t wal_test_space;

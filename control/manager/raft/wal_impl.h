@@ -62,8 +62,8 @@ uint32_t wal_header_crc(const uint8_t *p, size_t n);
  * Finds the end of the last whole batch in a segment whose header has head bytes. last, batch and keep are as for
  * wal_segment_decode.
  */
-int wal_segment_measure(const struct wal_file *f, size_t head, bool last, uint32_t *batch, size_t *keep,
-                        struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int wal_segment_measure(const struct wal_file *f, size_t head, bool last, uint32_t *batch, size_t *keep,
+                                      struct mesh_err *err);
 /* Errors about a file; each fills err and returns its code. */
 int wal_damaged(struct mesh_err *err, const char *name, size_t off, const char *what);
 int wal_other_version(struct mesh_err *err, const struct wal_file *f, uint32_t version);
@@ -82,7 +82,7 @@ struct wal_snap_layout {
 	uint8_t header[WAL_SNAP_HEADER_BYTES]; /* with checksum 0: part of every piece's associated data */
 	uint64_t conf_n, data_n;
 };
-int wal_snap_layout(const uint8_t *p, size_t n, struct wal_snap_layout *out) MESH_MUST_CHECK;
+[[nodiscard]] int wal_snap_layout(const uint8_t *p, size_t n, struct wal_snap_layout *out);
 /* Offset and size of piece i of the data in the file. */
 uint64_t wal_snap_piece(const struct wal_snap_layout *l, uint64_t i, size_t *size);
 /* Decrypts piece i into out, size - SEAL_BYTES bytes. */

@@ -33,7 +33,7 @@ struct constraints {
 };
 
 /* MESH_E_INVALID names the expression and what is wrong with it; out is empty then. */
-int constraints_parse(const struct str_list *list, struct constraints *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int constraints_parse(const struct str_list *list, struct constraints *out, struct mesh_err *err);
 void constraints_fini(struct constraints *c);
 /* The index of the first constraint that is false for node, or -1. */
 int constraints_unmet(const struct constraints *c, const struct md_node *node);

@@ -8,5 +8,5 @@
 #include "control/manager/store/store.h"
 
 /* *text is NULL without a name, and after an error. The caller frees it. */
-int secret_text(const struct store *s, const char *name, char **text, struct mesh_err *err) MESH_MUST_CHECK;
-int secret_text_check(const struct store *s, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int secret_text(const struct store *s, const char *name, char **text, struct mesh_err *err);
+[[nodiscard]] int secret_text_check(const struct store *s, const char *name, struct mesh_err *err);

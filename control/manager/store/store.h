@@ -87,8 +87,8 @@ bool store_splits_to(const struct store *s, const struct str_map *owner, const s
  * By what the API accepts: a full id, else a name, else a unique prefix of an id.
  * MESH_E_NOT_FOUND "service nope not found"; MESH_E_INVALID when ambiguous.
  */
-int store_find(const struct store *s, enum store_kind k, const char *ref, const void **out,
-               struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int store_find(const struct store *s, enum store_kind k, const char *ref, const void **out,
+                             struct mesh_err *err);
 /* The name an object holds in its kind. NULL: tasks have none, and objects being deleted give theirs up. */
 const char *store_name_of(enum store_kind k, const void *obj);
 size_t store_count(const struct store *s, enum store_kind k);
@@ -183,7 +183,7 @@ void store_unwatch(struct store *s, store_watch_fn fn, void *arg);
  * taken. Then nothing changes, on every manager alike. MESH_E_CORRUPT, MESH_E_VERSION: the log is broken, or this program
  * cannot read it, so the caller must stop.
  */
-int store_apply(struct store *s, uint64_t index, const void *cmd, size_t n, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int store_apply(struct store *s, uint64_t index, const void *cmd, size_t n, struct mesh_err *err);
 
 /* Size of all objects, encoded. */
 size_t store_bytes(const struct store *s);
@@ -200,6 +200,6 @@ void store_picture_drop(struct store *s, struct store_picture *p);
 
 /* The whole store as bytes, and back into a new store, without events. */
 void store_snapshot_encode(const struct store *s, struct buf *out);
-int store_snapshot_decode(struct store *s, const void *p, size_t n, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int store_snapshot_decode(struct store *s, const void *p, size_t n, struct mesh_err *err);
 /* Replaces the contents of a store in use; watchers get the differences. After an error s is unchanged. */
-int store_snapshot_restore(struct store *s, const void *p, size_t n, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int store_snapshot_restore(struct store *s, const void *p, size_t n, struct mesh_err *err);

@@ -100,5 +100,5 @@ struct store_command VEC(struct store_change);
 
 void store_change_encode(const struct store_change *c, struct buf *out);
 /* MESH_E_CORRUPT or MESH_E_VERSION; cmd is empty then. */
-int store_command_decode(const void *p, size_t n, struct store_command *cmd, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int store_command_decode(const void *p, size_t n, struct store_command *cmd, struct mesh_err *err);
 void store_command_fini(struct store_command *cmd);

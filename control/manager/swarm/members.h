@@ -55,4 +55,4 @@ void members_remove_node(struct store_tx *tx, const struct md_node *n);
 /* May this node become a manager? MESH_E_VERSION: its meshd is too old for the state that managers store. */
 int members_may_come(const struct store *s, const struct md_node *n, struct mesh_err *err);
 /* May this manager be removed or demoted? MESH_E_IN_USE says what would be lost and what to do. */
-int members_may_go(const struct store *s, const struct md_node *n, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int members_may_go(const struct store *s, const struct md_node *n, struct mesh_err *err);

@@ -19,7 +19,7 @@ struct quorum_want {
 	const char *spread;
 };
 /* Reads mesh.managers, mesh.managers.after and mesh.managers.spread. MESH_E_INVALID names the label. */
-int quorum_want(const struct str_map *labels, struct quorum_want *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int quorum_want(const struct str_map *labels, struct quorum_want *out, struct mesh_err *err);
 
 /* Returns how long a member has not answered, in ns; 0: it answers. arg: that of struct members_view. */
 typedef int64_t (*quorum_silence_fn)(void *arg, uint64_t member);

@@ -11,7 +11,7 @@
  * MESH_E_INVALID for numbers that would break the cluster; 0 in want means the default. What now (NULL: a new swarm) has
  * already passes, because clients send back the spec that they have read.
  */
-int tuning_check(const struct md_cluster_spec *want, const struct md_cluster_spec *now,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int tuning_check(const struct md_cluster_spec *want, const struct md_cluster_spec *now,
+                               struct mesh_err *err);
 /* Earlier releases stored any number. Those that tuning_check refuses count as the default. spec may be NULL. */
 struct raft_tuning tuning_raft(const struct md_cluster_spec *spec);

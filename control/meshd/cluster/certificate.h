@@ -8,8 +8,8 @@
 void certificate_watch(struct meshd *m);
 void certificate_unwatch(struct meshd *m);
 /* Signs a certificate for this node with the cluster's key; managers only. */
-int certificate_issue(struct meshd *m, const struct md_cluster *c, bool manager, struct bytes *key, struct bytes *cert,
-                      struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int certificate_issue(struct meshd *m, const struct md_cluster *c, bool manager, struct bytes *key,
+                                    struct bytes *cert, struct mesh_err *err);
 /* Trusts these roots from now on, and renews the certificate if the first of them did not issue it. */
 void certificate_follow(struct meshd *m, const struct bytes *roots);
 /*

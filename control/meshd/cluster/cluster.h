@@ -6,17 +6,17 @@
 
 /* Call it before all others (callbacks.c). */
 void cluster_set_callbacks(struct meshd *m);
-int cluster_resume(struct meshd *m, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int cluster_resume(struct meshd *m, struct mesh_err *err);
 void cluster_init(struct meshd *m, const struct api_init_request *r, api_done done, void *arg);
 void cluster_join(struct meshd *m, const struct api_join_request *r, api_done done, void *arg);
 void cluster_leave(struct meshd *m, bool force, api_done done, void *arg);
 /* Removes what a failed init, join or restore left behind. */
 void cluster_undo(struct meshd *m);
 /* Fills the addresses in m->st, and its list of managers with this node alone. */
-int cluster_addresses(struct meshd *m, const char *advertise, const char *listen, const char *data_path,
-                      struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int cluster_addresses(struct meshd *m, const char *advertise, const char *listen, const char *data_path,
+                                    struct mesh_err *err);
 /* Opens the manager role, the data plane and the session as m->st says. */
-int cluster_start(struct meshd *m, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int cluster_start(struct meshd *m, struct mesh_err *err);
 /* Called when this manager becomes the leader: a waiting init commits the first objects. */
 void cluster_leads(struct meshd *m);
 /* Called at the first welcome of a session: a worker's join is complete. */

@@ -6,13 +6,13 @@
 #include "control/net/seal.h"
 
 /* Saves this node's certificate and key. */
-int lock_save_identity(struct meshd *m, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lock_save_identity(struct meshd *m, struct mesh_err *err);
 /* Called at start when the data key needs the unlock key. */
 void lock_found(struct meshd *m);
 /* Tries an unlock key ("SWMKEY-1-...") and opens the manager role with it. */
 void lock_open(struct meshd *m, const char *text, api_done done, void *arg);
 /* Loads the key that encrypts the log, or creates it if there is no log. MESH_E_LOCKED: the unlock key is needed. */
-int lock_open_key(struct meshd *m, const char *keys, const char *log, struct seal_key **out,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lock_open_key(struct meshd *m, const char *keys, const char *log, struct seal_key **out,
+                                struct mesh_err *err);
 /* Writes data.key and node.key again if autolock or the unlock key changed, or if changed says that the identity did. */
 void lock_follow(struct manager *mgr, bool changed);

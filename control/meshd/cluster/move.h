@@ -16,6 +16,6 @@ bool move_note(struct node_state *st);
 /* Replaces addresses in m->st that the machine has lost, and saves it. True: there was one. */
 bool move_choose(struct meshd *m);
 /* Other nodes find this one at addr and port from now on, because an operator says so. */
-int move_to(struct meshd *m, const char *addr, uint16_t port, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int move_to(struct meshd *m, const char *addr, uint16_t port, struct mesh_err *err);
 /* The port of an "address:port" of struct node_state. */
 uint16_t move_port_of(const char *at);

@@ -15,5 +15,5 @@ struct config_line {
 typedef int (*config_line_fn)(void *arg, const struct config_line *line, struct mesh_err *err);
 
 /* Calls take for each option. Changes text, which must stay as long as names and values are used. */
-int config_file_parse(struct buf *text, const char *path, config_line_fn take, void *arg,
-                      struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int config_file_parse(struct buf *text, const char *path, config_line_fn take, void *arg,
+                                    struct mesh_err *err);

@@ -85,7 +85,7 @@ void options_manual(struct buf *out);
 void options_example(struct buf *out);
 
 /* 0: start the daemon. 1: --help, --version or the like was printed. Negative: invalid, see err. */
-int options_parse(struct options *o, int argc, char **argv, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int options_parse(struct options *o, int argc, char **argv, struct mesh_err *err);
 
 /* Adds the hostname, labels and resources of the options to d. */
 void options_describe(const struct options *o, struct md_node_description *d);

@@ -17,7 +17,7 @@ struct backup_about {
 };
 extern const struct schema backup_about_schema;
 /* Takes what is in front of the store off b. */
-int backup_about_take(struct backup_about *a, struct buf *b, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int backup_about_take(struct backup_about *a, struct buf *b, struct mesh_err *err);
 
 /* See struct api_ops. */
 struct api_backup *backup_open(struct manager *mgr, const char *passphrase, const struct api_backup_ops *ops,

@@ -26,4 +26,4 @@ const char *lost_log_advice(const struct manager *mgr);
  * Opens the manager role after a restart, into m->manager. If other managers are known, a log that cannot be read is put aside.
  * m->manager stays NULL if the manager's certificate went with it. Errors name a way out; MESH_E_LOCKED as of manager_open.
  */
-int lost_log_open(struct meshd *m, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lost_log_open(struct meshd *m, struct mesh_err *err);

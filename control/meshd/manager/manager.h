@@ -19,7 +19,7 @@ struct manager_ops {
 	void (*on_closing)(struct meshd *m);
 };
 
-int manager_open(struct meshd *m, bool bootstrap, struct manager **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int manager_open(struct meshd *m, bool bootstrap, struct manager **out, struct mesh_err *err);
 void manager_close(struct manager *mgr, void (*cb)(void *arg), void *arg);
 /* This node has another address: listens there, and drops all connections. */
 void manager_moved(struct manager *mgr, const struct mesh_err *why);

@@ -114,7 +114,7 @@ void members_left(struct manager *mgr, const char *node);
 /* On the leader: updates the managers' status in tx, and starts the next change of Raft's members. */
 void members_pass(struct manager *mgr, struct store_tx *tx);
 /* MESH_E_VERSION: tx has something that a manager does not understand yet, and err names it. */
-int members_all_know(const struct manager *mgr, struct store_tx *tx, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int members_all_know(const struct manager *mgr, struct store_tx *tx, struct mesh_err *err);
 /* Is the other manager refused for its version? err says so, and the log does once. */
 bool members_too_old(struct manager *mgr, const struct net_peer *peer, const struct peer_hello *h,
                      struct mesh_err *err);

@@ -9,11 +9,10 @@
 #include "control/meshd/manager/manager_int.h"
 
 /* Checks a new connection of a node that is in the cluster. */
-int trust_open(struct agent_session *s, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int trust_open(struct agent_session *s, struct mesh_err *err);
 /* Checks a frame, unless it belongs to a stream that this manager opened. */
-int trust_hear(struct agent_session *s, uint16_t type, const uint8_t *p, size_t n,
-               struct mesh_err *err) MESH_MUST_CHECK;
-int trust_status(const struct agent_session *s, const struct wire_status *st, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int trust_hear(struct agent_session *s, uint16_t type, const uint8_t *p, size_t n, struct mesh_err *err);
+[[nodiscard]] int trust_status(const struct agent_session *s, const struct wire_status *st, struct mesh_err *err);
 /* Closes the connections of a node that was removed, and those between managers of one that was demoted. */
 void trust_on_node(struct manager *mgr, const struct md_node *was, const struct md_node *is);
 /* Frees the limits of all nodes. */

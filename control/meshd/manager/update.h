@@ -5,8 +5,8 @@
 #include "control/meshd/node/meshd.h"
 
 /* Replaces the cluster's spec and rotates what r asks for. done is called only if the result is 0. */
-int manager_update_cluster(struct manager *mgr, const struct api_swarm_update *r, api_done done, void *arg,
-                           struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int manager_update_cluster(struct manager *mgr, const struct api_swarm_update *r, api_done done,
+                                         void *arg, struct mesh_err *err);
 /* Replaces a join token by a new one for this root. */
 void update_token(const struct bytes *root, char **token);
 /* Creates the unlock key if autolock is on and there is none, or anew is set. Clears it if autolock is off. */

@@ -5,10 +5,10 @@
 #include "control/meshd/manager/manager_int.h"
 
 /* Checks the hello of a session. err is for both ends. */
-int versions_check_node(const struct wire_hello *h, const char *node, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int versions_check_node(const struct wire_hello *h, const char *node, struct mesh_err *err);
 /* A manager must also know the cluster's level, or it would lose some of the state. */
-int versions_check_manager(const struct store *s, const struct peer_hello *h, const char *node,
-                           struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int versions_check_manager(const struct store *s, const struct peer_hello *h, const char *node,
+                                         struct mesh_err *err);
 
 /* Logs the refusal, unless the node has not been accepted since its last one. */
 void versions_refused(struct manager *mgr, const char *node, const char *addr, const struct mesh_err *why);

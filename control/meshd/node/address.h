@@ -11,14 +11,14 @@
  * "eth0", "10.0.0.1", "10.0.0.1:2377" or "[fd00::1]:2377" to address and port (def without one). local: must be this
  * machine's.
  */
-int address_resolve(const char *text, uint16_t def, bool local, char addr[64], uint16_t *port,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int address_resolve(const char *text, uint16_t def, bool local, char addr[64], uint16_t *port,
+                                  struct mesh_err *err);
 /*
  * As address_resolve, for an address that other nodes are told: this machine's, or an IPv4 address that a router may
  * translate to it. An address of a network that the machine is on is a neighbour's.
  */
-int address_resolve_announced(const char *text, uint16_t def, char addr[64], uint16_t *port,
-                              struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int address_resolve_announced(const char *text, uint16_t def, char addr[64], uint16_t *port,
+                                            struct mesh_err *err);
 /* The address that this machine has towards far. False: there is no route. */
 bool address_towards(const char *far, char addr[64]);
 /* Does this machine have the address now? */
@@ -32,4 +32,4 @@ char *address_link_dup(const char *addr);
 /* "0.0.0.0" or "::" */
 bool address_is_any(const char *addr);
 /* The source address of the default route, else the first address of a link that is up. */
-int address_default(char addr[64], struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int address_default(char addr[64], struct mesh_err *err);

@@ -51,7 +51,7 @@ const char *state_on_link(const struct node_state *st, const char *addr, char ou
  * Makes DIR (0700), checks the format, takes the lock (held by the process). -EBUSY: "another meshd (pid N) uses
  * DIR"; MESH_E_VERSION: written by another version.
  */
-int state_open(const char *dir, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int state_open(const char *dir, struct mesh_err *err);
 /* Meshd below this level of the store (store.h) refuses the directory from now on. */
 int state_mark(const char *dir, unsigned level, struct mesh_err *err);
 /*
@@ -61,10 +61,10 @@ bool state_take_managers(struct node_state *st, const struct wire_manager *v, si
 /* Is the node among the managers, at any address? */
 bool state_knows_manager(const struct node_state *st, const node_id *node);
 /* MESH_E_NOT_FOUND outside a swarm. out must be zeroed. */
-int state_load(const char *dir, struct node_state *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int state_load(const char *dir, struct node_state *out, struct mesh_err *err);
 /* The bytes of the file; MESH_E_CORRUPT. out must be zeroed. */
-int state_decode(const void *p, size_t n, struct node_state *out) MESH_MUST_CHECK;
-int state_save(const char *dir, const struct node_state *st, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int state_decode(const void *p, size_t n, struct node_state *out);
+[[nodiscard]] int state_save(const char *dir, const struct node_state *st, struct mesh_err *err);
 /* Removes state_cluster_files. */
 void state_forget(const char *dir);
 /* Removes a manager's log and its key. The mark stays: it knows the ids that this node has had. */

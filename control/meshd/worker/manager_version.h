@@ -28,5 +28,5 @@ void manager_version_cancel(struct manager_version *v);
 void manager_version_fini(struct manager_version *v);
 
 /* Decides by the text of the manager's answer, which is NULL if there was none. */
-int manager_version_judge(struct manager_version *v, const char *node, const char *answer,
-                          struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int manager_version_judge(struct manager_version *v, const char *node, const char *answer,
+                                        struct mesh_err *err);

@@ -19,7 +19,7 @@ bool network_source_changed(const struct network *n);
 void network_alone(struct network *n);
 void network_free(struct network *n, void (*cb)(void *arg), void *arg);
 /* Without a network: removes what an earlier daemon's has in the kernel. Blocks. */
-int network_purge(struct meshd *m, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int network_purge(struct meshd *m, struct mesh_err *err);
 /* Changes from the manager. Takes delta. */
 void network_submit(struct network *n, struct dp_delta *delta);
 /* As dp_set_leaderless, and for the features' parts. */
@@ -41,7 +41,7 @@ const char *network_driver_failure(const struct network *n);
 /* Is the port published by a service, or open in a process of the host? Writes which into who. */
 bool network_port_taken(const struct network *n, const struct md_port *p, char who[96]);
 /* Fails while the data plane is not open. */
-int network_prober_open(const struct network *n, struct prober **out) MESH_MUST_CHECK;
+[[nodiscard]] int network_prober_open(const struct network *n, struct prober **out);
 /* False: the data plane is not open. */
 bool network_machine(const struct network *n, struct dp_machine *out);
 /* As dp_fills_get; none without a data plane. */
@@ -51,8 +51,8 @@ void network_describe(struct network *n, struct md_node_description *d);
 /* An event that matches the watcher's filter. With err set, e is NULL and no more events come. */
 typedef void (*network_event_fn)(void *arg, const struct dp_event *e, const struct mesh_err *err);
 /* Returns the watcher's number, for network_unwatch. Takes what f holds. fn is called from the loop. */
-int network_watch(struct network *n, struct dp_filter *f, network_event_fn fn, void *arg,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int network_watch(struct network *n, struct dp_filter *f, network_event_fn fn, void *arg,
+                                struct mesh_err *err);
 void network_unwatch(struct network *n, int watcher);
 struct node_outcomes;
 struct node_lookups;

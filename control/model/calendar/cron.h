@@ -22,7 +22,7 @@ struct cron { /* a bit for each value that matches */
 };
 
 /* "0 3 * * mon-fri", "@daily". Refuses expressions that never come true. */
-int cron_parse(const char *text, struct cron *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int cron_parse(const char *text, struct cron *out, struct mesh_err *err);
 /*
  * The first time after this one. Where the clock changes, an expression for every hour ("*") follows the hours as they
  * pass. Others run once: a time that is left out when the clock changes, one that exists twice the first time.

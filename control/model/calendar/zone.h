@@ -20,7 +20,7 @@ struct zone *zone_parse(const void *data, size_t len);
 /* NULL: it is no rule. */
 struct zone *zone_of_rule(const char *rule);
 /* By name, "Europe/Berlin"; "UTC" needs no file. */
-int zone_load(const char *name, struct zone **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int zone_load(const char *name, struct zone **out, struct mesh_err *err);
 void zone_free(struct zone *z);
 
 /* Seconds to add to UTC. */

@@ -28,11 +28,11 @@ struct tmpl_sources {
 };
 
 /* Appends the expansion of n bytes of in to out. sources NULL: the functions env, secret and config do not exist. */
-int tmpl_expand(const struct tmpl_vars *v, const struct tmpl_sources *sources, const void *in, size_t n,
-                struct buf *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int tmpl_expand(const struct tmpl_vars *v, const struct tmpl_sources *sources, const void *in, size_t n,
+                              struct buf *out, struct mesh_err *err);
 /* Checks that a template driver can use the data of a secret or config. driver NULL or "": no template, no error. */
-int tmpl_check(const char *driver, const struct bytes *data, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int tmpl_check(const char *driver, const struct bytes *data, struct mesh_err *err);
 /* tmpl_expand for a string (NULL is empty), without sources; the caller frees *out. */
-int tmpl_expand_str(const struct tmpl_vars *v, const char *in, char **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int tmpl_expand_str(const struct tmpl_vars *v, const char *in, char **out, struct mesh_err *err);
 /* "NAME=value": only the value is a template. */
-int tmpl_expand_env(const struct tmpl_vars *v, const char *in, char **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int tmpl_expand_env(const struct tmpl_vars *v, const char *in, char **out, struct mesh_err *err);

@@ -26,6 +26,6 @@ struct md_cron {
 	bool now; /* also runs when it is created or its tasks change */
 };
 
-int md_cron_parse(const struct str_map *labels, struct md_cron *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_cron_parse(const struct str_map *labels, struct md_cron *out, struct mesh_err *err);
 /* Begins a new run of a job, or for one with mesh.cron makes it wait for its time. asked: somebody wants it now. */
 void md_job_renew(struct md_service *s, uint64_t iteration, int64_t now, bool asked);

@@ -5,7 +5,7 @@
 #include "dataplane/state/state.h"
 
 /* MESH_E_INVALID unless it is one address, or one of each protocol. */
-int md_egress_parse(const char *value, struct dp_egress *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_egress_parse(const char *value, struct dp_egress *out, struct mesh_err *err);
 /* All zero without a valid label. */
 struct dp_egress md_egress_of(const struct str_map *labels);
 /* Do both name the same addresses, in any spelling? */

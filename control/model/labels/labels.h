@@ -90,7 +90,7 @@ struct md_labels {
 };
 
 /* Checks every mesh.* label; unknown ones are refused. */
-int md_labels_parse(const struct str_map *labels, struct md_labels *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_labels_parse(const struct str_map *labels, struct md_labels *out, struct mesh_err *err);
 void md_labels_fini(struct md_labels *t);
 /* Do the labels limit with whom the tasks may connect? */
 bool md_has_policy(const struct str_map *labels);

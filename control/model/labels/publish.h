@@ -11,7 +11,7 @@
 #define MD_LABEL_PORTS "mesh.publish.ports"         /* ADDRESS:[PUBLISHED]:TARGET[/PROTOCOL], ... */
 
 /* Checks a value of MD_LABEL_PORTS. */
-int md_bound_ports_check(const char *value, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_bound_ports_check(const char *value, struct mesh_err *err);
 /*
  * Appends the addresses and ranges of a port; none stands for all, "0.0.0.0" for all of IPv4. p: as the spec has it,
  * without a number that the cluster has chosen. labels: of its service, NULL for a container.

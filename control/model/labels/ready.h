@@ -12,7 +12,7 @@
 #define MD_LABEL_READY_INTERVAL "mesh.ready.interval"
 #define MD_READY_INTERVAL_DEFAULT_NS NS_PER_SEC
 
-int md_ready_validate(const struct str_map *labels, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_ready_validate(const struct str_map *labels, struct mesh_err *err);
 /* Returns NULL if there is no check. */
 const char *md_ready_command(const struct str_map *labels);
 /* Adds the command to an empty list, in the form of a health check's test. There must be a check. */

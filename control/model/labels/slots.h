@@ -6,7 +6,7 @@
 
 #define MD_LABEL_SKIP "mesh.slots.skip"
 
-int md_skip_validate(const char *value, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_skip_validate(const char *value, struct mesh_err *err);
 bool md_slot_is_skipped(const struct str_map *labels, uint64_t slot);
 /* Returns the number of the last slot of a service that was scaled from 0 to its present size. */
 uint64_t md_service_last_slot(const struct md_service *svc);

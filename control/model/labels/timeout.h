@@ -7,6 +7,6 @@
 #define MD_LABEL_TIMEOUT "mesh.job.timeout"
 
 /* Fails with MESH_E_INVALID unless the value is a duration of at least a second. */
-int md_timeout_parse(const char *value, int64_t *ns, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_timeout_parse(const char *value, int64_t *ns, struct mesh_err *err);
 /* Returns the limit, or 0 if the labels have no valid one. */
 int64_t md_timeout_ns(const struct str_map *labels);

@@ -57,13 +57,13 @@ struct md_log_receiver {
 	bool ack, sub_second;
 };
 /* For a driver that sends. */
-int md_log_receiver_parse(const struct md_driver *d, struct md_log_receiver *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_log_receiver_parse(const struct md_driver *d, struct md_log_receiver *out, struct mesh_err *err);
 
 /* Does Docker's driver have the option? */
 bool md_log_option_known(const struct md_driver *d, const char *key);
 /* Is it one that asks for something which nodes do not do? */
 bool md_log_option_ignored(const struct md_driver *d, const char *key);
 /* Can a node run a container with this driver? Faults in the options of json-file and local do not prevent that. */
-int md_log_usable(const struct md_driver *d, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_log_usable(const struct md_driver *d, struct mesh_err *err);
 /* Adds a sentence to faults for each reason to refuse the driver in a new spec. */
 void md_log_faults(const struct md_driver *d, struct str_list *faults);

@@ -21,10 +21,10 @@ struct md_log_source {
 };
 
 /* Adds the chosen labels and variables to out, and sorts it. A variable replaces a label of its name. */
-int md_log_attributes(const struct md_driver *d, const struct md_log_source *s, struct str_map *out,
-                      struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_log_attributes(const struct md_driver *d, const struct md_log_source *s, struct str_map *out,
+                                    struct mesh_err *err);
 /* Without the option it is the short id of the container. The caller frees *out. */
-int md_log_tag(const struct md_driver *d, const struct md_log_source *s, char **out,
-               struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_log_tag(const struct md_driver *d, const struct md_log_source *s, char **out,
+                             struct mesh_err *err);
 /* Tries the options on a container that has no labels and variables. */
-int md_log_source_check(const struct md_driver *d, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_log_source_check(const struct md_driver *d, struct mesh_err *err);

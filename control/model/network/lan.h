@@ -18,7 +18,7 @@ bool md_lan_driver(const char *name);
 bool md_network_lan(const struct md_network_spec *n);
 bool md_lan_option(const char *key);
 /* Checks a macvlan, ipvlan or config-only network. */
-int md_lan_check(const struct md_network_spec *n, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_lan_check(const struct md_network_spec *n, struct mesh_err *err);
 /* The IPv4 subnet that the spec names; false: it names none. */
 bool md_lan_subnet(const struct md_network_spec *n, struct cidr *out);
 /* The settings of n on a node, borrowed from one of the two. NULL: why (nullable) says what the node lacks. */
@@ -33,7 +33,7 @@ struct md_lan_request {
 	void *arg;
 };
 /* Sets out->addresses and out->lan. The IPv6 address ends with as many bits of the IPv4 address as its range leaves. */
-int md_lan_attach(const struct md_lan_request *q, struct md_attachment *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_lan_attach(const struct md_lan_request *q, struct md_attachment *out, struct mesh_err *err);
 /* Has the task this address on a macvlan or ipvlan network? */
 bool md_task_has_lan_address(const struct md_task *t, const struct ip_addr *ip);
 /* Has the interface the MAC address of a parent link? */

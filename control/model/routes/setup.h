@@ -26,4 +26,4 @@ extern const struct schema md_door_setup_schema;
 /* s may be NULL. A size that is not valid counts as the default. */
 uint32_t md_door_header_bytes(const struct md_door_setup *s);
 /* Checks the settings, and gives each its one spelling. */
-int md_door_setup_tidy(struct md_door_setup *s, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_door_setup_tidy(struct md_door_setup *s, struct mesh_err *err);

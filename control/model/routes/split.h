@@ -29,8 +29,7 @@ struct md_split_rules {
 	SCH_LIST(struct md_split_rule) part;
 };
 
-int md_split_rules_parse(const struct str_map *labels, struct md_split_rules *out,
-                         struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_split_rules_parse(const struct str_map *labels, struct md_split_rules *out, struct mesh_err *err);
 void md_split_rules_fini(struct md_split_rules *rules);
 /* The label that has rules of this kind. */
 const char *md_split_label(enum door_match match);

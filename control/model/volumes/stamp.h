@@ -34,11 +34,11 @@ void md_passes_set(struct md_passes *to, const struct md_passes *from);
 /* These return MESH_E_CONFLICT and say what to do. The name in their messages is the path of a folder. */
 
 /* May a task start on the copy, or a move read it, once expected is written? Without a copy: may an empty one be made? */
-int md_copy_usable(const char *name, const struct wire_volume *found, const struct md_stamp *expected,
-                   struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_copy_usable(const char *name, const struct wire_volume *found, const struct md_stamp *expected,
+                                 struct mesh_err *err);
 /* May a copy of the volume with this id, which comes from another node with this stamp and these passes, take its place? */
-int md_copy_replaceable(const struct wire_volume *found, int64_t id, const struct md_stamp *stamp,
-                        const struct md_passes *passes, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_copy_replaceable(const struct wire_volume *found, int64_t id, const struct md_stamp *stamp,
+                                      const struct md_passes *passes, struct mesh_err *err);
 /* Is it still the old copy that a prune has named? */
-int md_copy_prunable(const struct wire_volume *found, const struct md_stamp *expected,
-                     struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int md_copy_prunable(const struct wire_volume *found, const struct md_stamp *expected,
+                                   struct mesh_err *err);

@@ -24,14 +24,13 @@ struct tls_listener_ops {
 	void (*refuse)(void *arg, int fd, unsigned limit);
 };
 /* "tcp://ADDR[:PORT]" (2376), or "http://ADDR[:PORT]" (2375) without TLS, which must be on loopback. MESH_E_USAGE. */
-int tls_listener_parse(const char *url, bool *plain, struct sockaddr_storage *out,
-                       struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int tls_listener_parse(const char *url, bool *plain, struct sockaddr_storage *out, struct mesh_err *err);
 /* The address without its port; IPv4 within IPv6 as IPv4. */
 void tls_listener_addr_text(const struct sockaddr_storage *ss, char out[64]);
 /* names: of this machine, besides the address that a client connects to; borrowed. */
-int tls_listener_open(uv_loop_t *loop, const char *url, const struct str_list *names,
-                      const struct tls_listener_ops *ops, void *arg, struct tls_listener **out,
-                      struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int tls_listener_open(uv_loop_t *loop, const char *url, const struct str_list *names,
+                                    const struct tls_listener_ops *ops, void *arg, struct tls_listener **out,
+                                    struct mesh_err *err);
 /* The cluster has changed: closes the connections of users who are not in it any more. */
 void tls_listener_check_all(struct tls_listener *l);
 /* NULL is allowed. The memory is freed by the loop. */

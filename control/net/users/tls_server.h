@@ -14,5 +14,6 @@ struct tls_server_keys *tls_server_keys_new(const struct str_list *names);
 void tls_server_keys_free(struct tls_server_keys *k);
 
 /* The certificate for a client that has connected to addr, and its key. Both are borrowed until the next call. */
-int tls_server_get(struct tls_server_keys *k, const struct md_cluster *c, const char *addr, int64_t now_ns,
-                   const struct bytes **cert, const struct bytes **secret, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int tls_server_get(struct tls_server_keys *k, const struct md_cluster *c, const char *addr,
+                                 int64_t now_ns, const struct bytes **cert, const struct bytes **secret,
+                                 struct mesh_err *err);

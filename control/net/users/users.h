@@ -21,13 +21,13 @@ struct user_request {
 	const struct bytes *key; /* public key of the curve P-256, SubjectPublicKeyInfo */
 };
 /* Enters the user in c, or replaces the entry of that name, and signs a certificate (DER). */
-int users_add(struct md_cluster *c, const struct user_request *r, int64_t now_ns, struct bytes *cert,
-              int64_t *expires_at, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int users_add(struct md_cluster *c, const struct user_request *r, int64_t now_ns, struct bytes *cert,
+                            int64_t *expires_at, struct mesh_err *err);
 /* False: there is nobody of that name. */
 bool users_remove(struct md_cluster *c, const char *name);
 /* Whose key is this? name: of the user that its certificate names, or ""; it is only for the error. *out is borrowed from c. */
-int users_find(const struct md_cluster *c, const struct bytes *key, const char *name, int64_t now_ns,
-               const struct md_user **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int users_find(const struct md_cluster *c, const struct bytes *key, const char *name, int64_t now_ns,
+                             const struct md_user **out, struct mesh_err *err);
 /* Signs a certificate for a year, for the server of a dashboard with these names. The caller frees *pem. */
-int users_dashboard_cert(const struct md_cluster *c, const struct bytes *key, const struct str_list *names,
-                         int64_t now_ns, char **pem, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int users_dashboard_cert(const struct md_cluster *c, const struct bytes *key,
+                                       const struct str_list *names, int64_t now_ns, char **pem, struct mesh_err *err);

@@ -44,13 +44,13 @@ struct ebpf_config {
 };
 
 /* 0 when this kernel can run the driver; else MESH_E_UNSUPPORTED or -EPERM, err names what is missing. */
-int ebpf_probe(struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_probe(struct mesh_err *err);
 
 /*
  * Loads the programs, adopts pinned maps (those of another layout are handed over without losing a packet), attaches
  * the socket hooks. Begins a mark-and-sweep pass.
  */
-int ebpf_open(const struct ebpf_config *c, struct ebpf **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_open(const struct ebpf_config *c, struct ebpf **out, struct mesh_err *err);
 /* Frees memory; programs, links and maps stay. NULL is fine. */
 void ebpf_close(struct ebpf *e);
 /* Detaches and unpins everything, then frees. */
@@ -67,19 +67,19 @@ void ebpf_sweep(struct ebpf *e);
 /* ---- devices, all of the network namespace the caller runs in ---- */
 /* EBPF_WIREGUARD: the device that encrypts; its program has to be loaded. */
 enum ebpf_hook { EBPF_UPLINK, EBPF_LO, EBPF_VXLAN, EBPF_WIREGUARD };
-int ebpf_attach(struct ebpf *e, enum ebpf_hook hook, unsigned ifindex, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_attach(struct ebpf *e, enum ebpf_hook hook, unsigned ifindex, struct mesh_err *err);
 /*
  * Runs XDP in an uplink's driver, in front of EBPF_UPLINK's program. It sends by such uplinks only. Another program
  * there stays: -EBUSY. Called again, it swaps the program.
  */
-int ebpf_attach_xdp(struct ebpf *e, unsigned ifindex, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_attach_xdp(struct ebpf *e, unsigned ifindex, struct mesh_err *err);
 struct ebpf_link {
 	uint8_t mac[6];
 	bool tx;       /* XDP_TX works on it */
 	bool redirect; /* XDP programs can redirect to it */
 };
 /* Tells the programs what a link can do. Until then, and if it can do neither, they pass everything up. */
-int ebpf_set_link(struct ebpf *e, unsigned ifindex, const struct ebpf_link *l, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_set_link(struct ebpf *e, unsigned ifindex, const struct ebpf_link *l, struct mesh_err *err);
 void ebpf_detach_xdp(struct ebpf *e, unsigned ifindex);
 /* An uplink went away or is none any more. A device that is gone is fine. */
 void ebpf_detach(struct ebpf *e, unsigned ifindex);
@@ -121,7 +121,7 @@ struct ebpf_iface {
 	uint64_t netns;      /* cookie of the task's network namespace; 0: not known */
 	uint64_t grantee;    /* its service, as in grants.h */
 };
-int ebpf_attach_task(struct ebpf *e, const struct ebpf_iface *i, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_attach_task(struct ebpf *e, const struct ebpf_iface *i, struct mesh_err *err);
 /* Before or after the device is deleted. The endpoint's own entry is removed with ebpf_del_endpoint. */
 void ebpf_detach_task(struct ebpf *e, unsigned ifindex);
 
@@ -145,12 +145,12 @@ bool ebpf_is_detoured(struct ebpf *e, const struct ebpf_conn *c);
 
 /* ---- what the programs look up ---- */
 /* The machine's own addresses: what clients may dial published ports at. */
-int ebpf_set_host_addr(struct ebpf *e, const struct ip_addr *addr, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_set_host_addr(struct ebpf *e, const struct ip_addr *addr, struct mesh_err *err);
 /* The same for an address of the cluster, whose connections may have begun through another node. */
-int ebpf_set_cluster_addr(struct ebpf *e, const struct ip_addr *addr, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_set_cluster_addr(struct ebpf *e, const struct ip_addr *addr, struct mesh_err *err);
 void ebpf_del_host_addr(struct ebpf *e, const struct ip_addr *addr);
 /* The same for all addresses of a prefix. */
-int ebpf_set_host_net(struct ebpf *e, const struct ip_addr *net, unsigned prefix, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_set_host_net(struct ebpf *e, const struct ip_addr *net, unsigned prefix, struct mesh_err *err);
 void ebpf_del_host_net(struct ebpf *e, const struct ip_addr *net, unsigned prefix);
 /* While the machine has IPsec policies, the stack sends the answers to clients. */
 void ebpf_set_ipsec(struct ebpf *e, bool ipsec);
@@ -166,8 +166,8 @@ struct ebpf_route {
 	struct ip_addr underlay6; /* the node's address, if addr is its name; else none */
 };
 /* Other nodes: tunnelled packets from other machines are dropped. */
-int ebpf_set_node(struct ebpf *e, const struct ip_addr *addr, const struct ebpf_route *route,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_set_node(struct ebpf *e, const struct ip_addr *addr, const struct ebpf_route *route,
+                                struct mesh_err *err);
 void ebpf_del_node(struct ebpf *e, const struct ip_addr *addr);
 
 /* Why the programs cannot write outer headers, which encryption needs (static text); NULL: they can. */
@@ -184,7 +184,7 @@ struct ebpf_network {
 	bool internal, ingress;
 	struct ip_addr net6; /* prefix of its IPv6 addresses (ip_addr_in6); all zero: no IPv6 */
 };
-int ebpf_set_network(struct ebpf *e, const struct ebpf_network *n, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_set_network(struct ebpf *e, const struct ebpf_network *n, struct mesh_err *err);
 void ebpf_del_network(struct ebpf *e, uint32_t vni);
 
 struct ebpf_former {
@@ -204,13 +204,13 @@ struct ebpf_endpoint {
 	bool proxy : 1, proxy_only : 1, encrypted : 1; /* as in dp_endpoint */
 	uint64_t who;                                  /* its service on this network, as ebpf_service.key; 0: none */
 };
-int ebpf_set_endpoint(struct ebpf *e, const struct ebpf_endpoint *ep, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_set_endpoint(struct ebpf *e, const struct ebpf_endpoint *ep, struct mesh_err *err);
 /*
  * The same, but a new endpoint of another node waits for ebpf_flush_endpoints(), so that it is written once, with the
  * backend that a new service gives it. Setting a virtual address, a port or a known service flushes too.
  */
-int ebpf_queue_endpoint(struct ebpf *e, const struct ebpf_endpoint *ep, struct mesh_err *err) MESH_MUST_CHECK;
-int ebpf_flush_endpoints(struct ebpf *e, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_queue_endpoint(struct ebpf *e, const struct ebpf_endpoint *ep, struct mesh_err *err);
+[[nodiscard]] int ebpf_flush_endpoints(struct ebpf *e, struct mesh_err *err);
 /* New packets for it are refused from now on; its flows are forgotten. */
 void ebpf_del_endpoint(struct ebpf *e, uint32_t vni, const struct ip_addr *ip);
 
@@ -233,12 +233,12 @@ struct ebpf_policy {
 	size_t n;
 	uint64_t names; /* changes with its rules for host names, which are not in v */
 };
-int ebpf_set_policy(struct ebpf *e, const struct ebpf_policy *r, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_set_policy(struct ebpf *e, const struct ebpf_policy *r, struct mesh_err *err);
 void ebpf_del_policy(struct ebpf *e, uint64_t own);
 
 /* Puts the changes of b into force (dataplane/state/bans.h). */
 struct bans;
-int ebpf_set_bans(struct ebpf *e, const struct bans *b, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_set_bans(struct ebpf *e, const struct bans *b, struct mesh_err *err);
 
 /* A service on one network. key: nonzero, the caller's, stable over restarts: a 64-bit hash of the ids. */
 struct ebpf_backend {
@@ -291,14 +291,14 @@ struct ebpf_service {
 	bool refuses; /* While no task serves, the daemon resets new connections to its published ports. */
 };
 /* Rebuilds the table when the serving set or weights changed; the table depends on the set alone. */
-int ebpf_set_service(struct ebpf *e, const struct ebpf_service *s, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_set_service(struct ebpf *e, const struct ebpf_service *s, struct mesh_err *err);
 void ebpf_del_service(struct ebpf *e, uint64_t key);
 
 /* The service must have been set. */
-int ebpf_set_vip(struct ebpf *e, const struct ip_addr *vip, uint64_t service, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_set_vip(struct ebpf *e, const struct ip_addr *vip, uint64_t service, struct mesh_err *err);
 /* The same for one whose connections this node's proxy may take. */
-int ebpf_set_proxied_vip(struct ebpf *e, const struct ip_addr *vip, uint64_t service, const struct dp_proxied *p,
-                         struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_set_proxied_vip(struct ebpf *e, const struct ip_addr *vip, uint64_t service,
+                                       const struct dp_proxied *p, struct mesh_err *err);
 void ebpf_del_vip(struct ebpf *e, const struct ip_addr *vip);
 
 /* What a port leads to on one address of the nodes. */
@@ -320,12 +320,12 @@ struct ebpf_port {
 	const struct ebpf_bound *bound;
 	size_t n_bound;
 };
-int ebpf_set_port(struct ebpf *e, const struct ebpf_port *p, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_set_port(struct ebpf *e, const struct ebpf_port *p, struct mesh_err *err);
 void ebpf_del_port(struct ebpf *e, uint8_t proto, uint16_t published);
 
 /* ---- what the programs store ---- */
 /* TCP connections through published ports that are open to this task address (UDP just ages out). */
-int ebpf_flow_count(struct ebpf *e, const struct ip_addr *task, size_t *out) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_flow_count(struct ebpf *e, const struct ip_addr *task, size_t *out);
 /* Flows to address that came in at the node from, count as having come in at to; NULL: at this one. */
 void ebpf_flow_redirect(struct ebpf *e, const struct ip_addr *address, const struct ip_addr *from,
                         const struct ip_addr *to);
@@ -333,8 +333,8 @@ void ebpf_flow_redirect(struct ebpf *e, const struct ip_addr *address, const str
 void ebpf_flow_purge(struct ebpf *e, const struct ip_addr *task);
 
 /* Counters of one backend of a service, of all together when ip is NULL. MESH_E_NOT_FOUND. */
-int ebpf_service_stats(struct ebpf *e, uint64_t service, const struct ip_addr *ip,
-                       struct dp_counters *out) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_service_stats(struct ebpf *e, uint64_t service, const struct ip_addr *ip,
+                                     struct dp_counters *out);
 /* Packets and sockets that found no serving task. */
 uint64_t ebpf_refused(const struct ebpf *e, uint64_t service);
 /* Reads drop counter i: its id and text (static); false past the last. */
@@ -343,12 +343,12 @@ bool ebpf_drop(struct ebpf *e, unsigned i, const char **id, const char **text, u
  * Reports packets to a watcher (0 .. DP_WATCHERS_MAX - 1) from now on; called again, by another filter. While anybody
  * watches, ebpf_watch_read() has to be called some times a second.
  */
-int ebpf_watch(struct ebpf *e, unsigned watcher, const struct dp_filter *f, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_watch(struct ebpf *e, unsigned watcher, const struct dp_filter *f, struct mesh_err *err);
 void ebpf_unwatch(struct ebpf *e, unsigned watcher);
 /* Returns how many events were lost since the last reading because the ring was full. */
 uint64_t ebpf_watch_read(struct ebpf *e, void (*fn)(void *arg, const struct dp_packet *s), void *arg);
 /* One event of the ring, foreign bytes. MESH_E_CORRUPT. Pure. */
-int ebpf_packet_decode(const void *p, size_t n, struct dp_packet *out) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_packet_decode(const void *p, size_t n, struct dp_packet *out);
 /* Appends drops by reason, events, tables. */
 void ebpf_stats(struct ebpf *e, struct dp_stats *out);
 /* Appends the tables that evict nothing. It counts "flows" anew every few seconds. now: of clock_mono_ns(). */

@@ -20,7 +20,7 @@ struct grant_key {
 	uint64_t port; /* 0: all */
 };
 /* A grant that is there stays as it is. */
-int ebpf_grant_add(const struct ebpf_grants *m, const struct grant_key *k) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_grant_add(const struct ebpf_grants *m, const struct grant_key *k);
 void ebpf_grant_del(const struct ebpf_grants *m, const struct grant_key *k);
 /* When a packet last needed it, in monotonic seconds; 0: never. */
 uint32_t ebpf_grant_used(const struct ebpf_grants *m, const struct grant_key *k);
@@ -38,7 +38,7 @@ struct saved_answer {
 	uint32_t at_s;
 	char *name;
 };
-int ebpf_answer_put(const struct ebpf_grants *m, const struct saved_answer *a) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_answer_put(const struct ebpf_grants *m, const struct saved_answer *a);
 void ebpf_answer_del(const struct ebpf_grants *m, const struct answer_key *k);
 /* The caller frees the names. */
 struct saved_answers VEC(struct saved_answer);

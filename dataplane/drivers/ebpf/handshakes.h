@@ -19,7 +19,7 @@ struct handshake_count {
 typedef void (*handshakes_fn)(void *arg, const struct handshake_count *c);
 
 /* refusals: the ebpf driver's programs are attached to the cgroup already, and their refusals count too. */
-int handshakes_open(const char *cgroup, bool refusals, struct handshakes **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int handshakes_open(const char *cgroup, bool refusals, struct handshakes **out, struct mesh_err *err);
 /* Calls fn for all that was counted since the last call. */
 void handshakes_take(struct handshakes *h, handshakes_fn fn, void *arg);
 /* h may be NULL. */

@@ -236,9 +236,9 @@ struct abi_addr addr_masked(const struct abi_addr *a, uint32_t prefix);
 
 /* loaded.c. Errors are -errno. o is loaded, and may be closed afterwards. */
 struct bpf_program;
-int loaded_add_maps(struct ebpf *e, const struct bpf_object *o) MESH_MUST_CHECK;
+[[nodiscard]] int loaded_add_maps(struct ebpf *e, const struct bpf_object *o);
 /* Duplicates fd. */
-int loaded_add_program(struct ebpf *e, const struct bpf_program *p, int fd) MESH_MUST_CHECK;
+[[nodiscard]] int loaded_add_program(struct ebpf *e, const struct bpf_program *p, int fd);
 /* Forgets the programs from this index on. */
 void loaded_drop_programs(struct ebpf *e, size_t first);
 /* The map must exist. */
@@ -251,7 +251,7 @@ void loaded_fini(struct ebpf *e);
 /* growing.c. Errors are -errno. */
 typedef void (*entry_fn)(void *arg, const void *key, const void *value);
 /* Every entry of a hash map, also while it changes. */
-int map_each(int fd, size_t key_size, size_t value_size, entry_fn fn, void *arg) MESH_MUST_CHECK;
+[[nodiscard]] int map_each(int fd, size_t key_size, size_t value_size, entry_fn fn, void *arg);
 /* Where a walk has come to. Threads may share it, and each entry comes to one of them. */
 struct map_walk {
 	pthread_mutex_t lock;
@@ -259,45 +259,45 @@ struct map_walk {
 	bool begun, ended;
 };
 #define MAP_WALK ((struct map_walk){ .lock = PTHREAD_MUTEX_INITIALIZER })
-int map_each_of(struct map_walk *w, int fd, size_t key_size, size_t value_size, entry_fn fn, void *arg) MESH_MUST_CHECK;
+[[nodiscard]] int map_each_of(struct map_walk *w, int fd, size_t key_size, size_t value_size, entry_fn fn, void *arg);
 /* Puts maps into a map of maps, with one call where the kernel can: each call waits for an RCU grace period. */
-int map_put_maps(int fd, const uint32_t *keys, const int *fds, uint32_t n) MESH_MUST_CHECK;
+[[nodiscard]] int map_put_maps(int fd, const uint32_t *keys, const int *fds, uint32_t n);
 /* Is it a NAME_def of bpf/maps/tables.h? */
 bool growing_is_definition(const struct bpf_map *m);
 void growing_init(struct growing *g, const struct ebpf *e, const char *name);
 /* Adopts the map that is in use and finishes a copy that was cut short, or makes a map for first entries. */
-int growing_open(struct growing *g, uint32_t first) MESH_MUST_CHECK;
+[[nodiscard]] int growing_open(struct growing *g, uint32_t first);
 /* Is a map in its place already? */
 bool growing_exists(const struct growing *g);
 /* What the programs write into a live table meanwhile is kept. */
-int growing_resize(struct growing *g, uint32_t size) MESH_MUST_CHECK;
+[[nodiscard]] int growing_resize(struct growing *g, uint32_t size);
 /* Entries of a hash map; of an array, the elements up to the last that is not zero. */
-int growing_used(const struct growing *g, uint64_t *out) MESH_MUST_CHECK;
+[[nodiscard]] int growing_used(const struct growing *g, uint64_t *out);
 void growing_close(struct growing *g);
 
 /* table.c. A table starts with what the kernel's map holds, of pass 0. */
-int table_open(struct table *t, int fd, uint32_t key_size, uint32_t value_size, uint32_t max) MESH_MUST_CHECK;
+[[nodiscard]] int table_open(struct table *t, int fd, uint32_t key_size, uint32_t value_size, uint32_t max);
 /* The same for one whose member "growing" is open. */
-int table_open_growing(struct table *t) MESH_MUST_CHECK;
+[[nodiscard]] int table_open_growing(struct table *t);
 void table_fini(struct table *t);
 /* NULL when absent. */
 const void *table_get(const struct table *t, const void *key);
-int table_set(struct table *t, const void *key, const void *value, uint64_t pass, const char *what,
-              struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int table_set(struct table *t, const void *key, const void *value, uint64_t pass, const char *what,
+                            struct mesh_err *err);
 /* Adds a new entry to the copy alone, until table_flush(). False: the key is known, or the table is full. */
-bool table_queue(struct table *t, const void *key, const void *value, uint64_t pass) MESH_MUST_CHECK;
+[[nodiscard]] bool table_queue(struct table *t, const void *key, const void *value, uint64_t pass);
 /* Writes the queued entries in batches. Those that fail stay queued. */
-int table_flush(struct table *t, const char *what, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int table_flush(struct table *t, const char *what, struct mesh_err *err);
 void table_del(struct table *t, const void *key);
 /* Removes what pass did not set; gone (nullable) is called before each removal. */
 void table_sweep(struct table *t, uint64_t pass, void (*gone)(void *arg, const void *key, const void *value),
                  void *arg);
 
 /* segments.c. What is there already is adopted; -errno. */
-int segments_open(struct segments *s) MESH_MUST_CHECK;
+[[nodiscard]] int segments_open(struct segments *s);
 void segments_fini(struct segments *s);
 /* Adds a segment. MESH_E_EXHAUSTED when there are max. */
-int segments_grow(struct segments *s) MESH_MUST_CHECK;
+[[nodiscard]] int segments_grow(struct segments *s);
 static inline uint32_t segments_size(const struct segments *s)
 {
 	return s->n * s->per;
@@ -312,19 +312,19 @@ static inline void *segments_at(const struct segments *s, uint32_t i)
  * view.c: a large BPF array in this process's memory. Only the parts in use are mapped, because all that is mapped counts as
  * resident. The others read as zeros and cannot be written.
  */
-int view_open(struct map_view *v, int fd, size_t size) MESH_MUST_CHECK;
+[[nodiscard]] int view_open(struct map_view *v, int fd, size_t size);
 /* False: the element is zero. Some kernels give the process memory when it reads one of these. */
 static inline bool view_has(const struct map_view *v, size_t offset)
 {
 	return v->mapped >> offset / v->part & 1;
 }
 /* Before the first write to an element; false: no memory. */
-bool view_use(struct map_view *v, size_t offset) MESH_MUST_CHECK;
+[[nodiscard]] bool view_use(struct map_view *v, size_t offset);
 void view_close(struct map_view *v);
 /*
  * Makes an element of services writable; those of services that exist are. e->services may move. False: no memory.
  */
-bool service_room(struct ebpf *e, uint32_t i) MESH_MUST_CHECK;
+[[nodiscard]] bool service_room(struct ebpf *e, uint32_t i);
 /* Is there a service with this index? */
 static inline bool service_there(const struct ebpf *e, uint32_t i)
 {
@@ -348,10 +348,10 @@ static inline uint32_t flows_limit(const struct ebpf *e)
 extern const char *const ebpf_table_names[ABI_ALL_TABLES];
 
 /* opening.c. Opens the LRU tables and the others, after growing_init() of these. With e->grows, the others' empty room is freed. */
-int growth_open_tables(struct ebpf *e, struct growing *const *others, size_t n) MESH_MUST_CHECK;
+[[nodiscard]] int growth_open_tables(struct ebpf *e, struct growing *const *others, size_t n);
 
 /* growth.c */
-int growth_start(struct ebpf *e) MESH_MUST_CHECK;
+[[nodiscard]] int growth_start(struct ebpf *e);
 /* To be called before a feature makes the programs write to t. The first call may wait for two RCU grace periods. */
 void growth_prepare(struct ebpf *e, enum abi_table t);
 /* What a sweep has seen of a table. */
@@ -366,7 +366,7 @@ void growth_swept(struct ebpf *e, unsigned t, const struct swept *w);
 void growth_stop(struct ebpf *e);
 
 /* expiry.c. expiry_sweep: what its thread does every few seconds, as if it were now. */
-int expiry_start(struct ebpf *e) MESH_MUST_CHECK;
+[[nodiscard]] int expiry_start(struct ebpf *e);
 void expiry_sweep(struct ebpf *e, int64_t now);
 void expiry_stop(struct ebpf *e);
 
@@ -467,18 +467,17 @@ static inline bool lb_prev_is_other(const struct abi_service *a)
 }
 
 /* ranges.c: sets the service's flags and the address ranges of its published ports. */
-int lb_set_policy(struct ebpf *e, struct service *s, const struct ebpf_service *w,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lb_set_policy(struct ebpf *e, struct service *s, const struct ebpf_service *w, struct mesh_err *err);
 bool lb_has_ejected(const struct ebpf_service *w);
 void lb_ranges_fini(struct ebpf *e, struct service *s);
 /* The flags of w alone, and more: enum abi_service_flags. */
 void lb_set_flags(struct ebpf *e, struct service *s, const struct ebpf_service *w, uint32_t more);
 
 /* lb_split.c. Before anything else of s changes: adds the ranges of w that s lacks. No client gets another backend. */
-int lb_split_add(struct ebpf *e, struct service *s, const struct ebpf_service *w, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lb_split_add(struct ebpf *e, struct service *s, const struct ebpf_service *w, struct mesh_err *err);
 /* When s has the members of w: rebuilds the tables of w's ranges, and removes the others. gone: some members are. */
-int lb_split_update(struct ebpf *e, struct service *s, const struct ebpf_service *w, bool gone,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lb_split_update(struct ebpf *e, struct service *s, const struct ebpf_service *w, bool gone,
+                                  struct mesh_err *err);
 void lb_split_clear(struct ebpf *e, struct service *s);
 uint64_t lb_split_refused(const struct ebpf *e, const struct service *s);
 /* After a restart: takes the tables of ranges out of by_index and by_key, and gives them to their services. */
@@ -491,8 +490,8 @@ void lb_service_free(struct ebpf *e, struct service *s);
 /* The members that get new flows by their weights. out has room for all members. */
 size_t lb_serving(struct ebpf *e, const struct service *s, struct maglev_backend *out);
 /* Builds the table of these backends and publishes it, unless it is the one in force. */
-int lb_rebuild(struct ebpf *e, struct service *s, const struct maglev_backend *list, size_t n,
-               struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int lb_rebuild(struct ebpf *e, struct service *s, const struct maglev_backend *list, size_t n,
+                             struct mesh_err *err);
 /* After a rebuild: clears backends that are gone from the tables, by one aligned store a slot. any: there are some. */
 void lb_clear_gone(struct ebpf *e, struct service *s, bool any);
 void lb_adopt(struct ebpf *e);
@@ -500,7 +499,7 @@ void lb_fini(struct ebpf *e);
 void lb_sweep(struct ebpf *e);
 
 /* bare.c. bare_note: looks at the type of an uplink. bare_fill: makes runtime.bare what the kernel's table says. */
-int bare_note(struct ebpf *e, uint32_t ifindex, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int bare_note(struct ebpf *e, uint32_t ifindex, struct mesh_err *err);
 void bare_forget(struct ebpf *e, uint32_t ifindex);
 void bare_fill(struct ebpf *e);
 
@@ -519,26 +518,26 @@ struct bpf_object_skeleton;
  * Loads the programs of s, configured as c, or takes those that an earlier daemon loaded from the same bytes. -errno.
  * e does not refer to s afterwards.
  */
-int programs_load(struct ebpf *e, struct bpf_object_skeleton *s, const struct abi_config *c) MESH_MUST_CHECK;
+[[nodiscard]] int programs_load(struct ebpf *e, struct bpf_object_skeleton *s, const struct abi_config *c);
 /* Unpins programs of other builds and configurations. Attached ones run until they are replaced. */
 void programs_sweep(struct ebpf *e);
 void programs_fini(struct ebpf *e);
 
 /* load.c. ebpf_log_libbpf: sends libbpf's messages to our log; to be called before anything of it that may fail. */
 void ebpf_log_libbpf(void);
-int ebpf_load(struct ebpf *e, const struct ebpf_config *c, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_load(struct ebpf *e, const struct ebpf_config *c, struct mesh_err *err);
 void ebpf_unload(struct ebpf *e);
 /* Published ports take IPv6 clients from now on, or no longer. Its programs are loaded when they are first needed. */
-int ebpf_set_clients6(struct ebpf *e, bool on, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_set_clients6(struct ebpf *e, bool on, struct mesh_err *err);
 
 /* watch.c */
-int watch_open(struct ebpf *e, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int watch_open(struct ebpf *e, struct mesh_err *err);
 void watch_close(struct ebpf *e);
 
 /* attach.c */
-int ebpf_attach_prog(struct ebpf *e, enum ebpf_prog p, unsigned ifindex, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_attach_prog(struct ebpf *e, enum ebpf_prog p, unsigned ifindex, struct mesh_err *err);
 void ebpf_detach_prog(struct ebpf *e, enum ebpf_prog p, unsigned ifindex);
-int ebpf_attach_socks(struct ebpf *e, const char *cgroup, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_attach_socks(struct ebpf *e, const char *cgroup, struct mesh_err *err);
 void ebpf_sweep_attached(struct ebpf *e);
 void ebpf_detach_all(struct ebpf *e);
 /*
@@ -554,8 +553,8 @@ extern const char *const ebpf_drop_ids[], *const ebpf_drop_texts[], *const ebpf_
 /* instance.c. Where maps are pinned: named by ABI_LAYOUT. The caller frees. */
 char *ebpf_map_dir(const struct ebpf_config *c);
 /* As ebpf_open, with the maps in map_dir and without socket hooks; old_dir (nullable): a hand-over takes those maps. */
-int ebpf_open_in(const struct ebpf_config *c, const char *map_dir, const char *old_dir, struct ebpf **out,
-                 struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_open_in(const struct ebpf_config *c, const char *map_dir, const char *old_dir, struct ebpf **out,
+                               struct mesh_err *err);
 
 /* handover.c: takes over the maps of another layout, if there are any, and removes them. Failures are logged. */
 void ebpf_hand_over(const struct ebpf_config *c, const char *own);

@@ -9,8 +9,8 @@
 #include "dataplane/drivers/ebpf/ebpf.h"
 
 /* The host masquerades UDP from ip:port to the published port, so it gets the answers there. */
-int ebpf_set_sender(struct ebpf *e, const struct ip_addr *ip, uint16_t port, uint16_t published,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_set_sender(struct ebpf *e, const struct ip_addr *ip, uint16_t port, uint16_t published,
+                                  struct mesh_err *err);
 
 struct ebpf_segment {
 	uint32_t vni;
@@ -19,15 +19,15 @@ struct ebpf_segment {
 	const struct ip_addr *listeners; /* borrowed; ABI_MEMBERS at most */
 	size_t n;
 };
-int ebpf_set_segment(struct ebpf *e, const struct ebpf_segment *s, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_set_segment(struct ebpf *e, const struct ebpf_segment *s, struct mesh_err *err);
 /* The tasks in a network namespace, by its cookie, belong to the service at vip. */
-int ebpf_set_member(struct ebpf *e, uint64_t netns, const struct ip_addr *vip, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_set_member(struct ebpf *e, uint64_t netns, const struct ip_addr *vip, struct mesh_err *err);
 void ebpf_tasks_sweep(struct ebpf *e);
 
 /* Tasks cannot connect a socket to this address, until ebpf_del_vip() or ebpf_set_vip() is called for it. */
-int ebpf_set_gone(struct ebpf *e, const struct ip_addr *ip, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_set_gone(struct ebpf *e, const struct ip_addr *ip, struct mesh_err *err);
 /* Sockets that connect to ip go where those to f->vip do. Those of members go to ip while it runs, then are refused. */
-int ebpf_set_former(struct ebpf *e, const struct ip_addr *ip, const struct ebpf_former *f,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int ebpf_set_former(struct ebpf *e, const struct ip_addr *ip, const struct ebpf_former *f,
+                                  struct mesh_err *err);
 /* Does nothing if ebpf_set_gone() or ebpf_set_vip() was called for ip since. */
 void ebpf_del_former(struct ebpf *e, const struct ip_addr *ip);

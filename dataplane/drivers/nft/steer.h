@@ -16,14 +16,14 @@
 struct steer;
 
 /* six: for table ip6. */
-int steer_open(struct kern *k, const char *mark, bool six, struct steer **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int steer_open(struct kern *k, const char *mark, bool six, struct steer **out, struct mesh_err *err);
 void steer_close(struct steer *l);
 /* Can this kernel run the driver? Creates tables of the same kind and deletes them, in one transaction. 0: it can. */
-int steer_probe(struct steer *l, const char *vxlan, const struct ip_addr *self, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int steer_probe(struct steer *l, const char *vxlan, const struct ip_addr *self, struct mesh_err *err);
 
-int steer_commit(struct steer *l, const struct rules_in *in, int vxlan_ifindex, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int steer_commit(struct steer *l, const struct rules_in *in, int vxlan_ifindex, struct mesh_err *err);
 /* Puts the changes of b into force; all of b after a commit that loaded everything. */
-int steer_ban(struct steer *l, const struct bans *b, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int steer_ban(struct steer *l, const struct bans *b, struct mesh_err *err);
 /* Is the part that never changes complete? If not, the next commit loads everything. */
 bool steer_stands(struct steer *l);
 /* The rules of the last commit, or NULL if the tables may have others. They are valid until the next commit. */
@@ -32,15 +32,15 @@ const struct rules *steer_in_force(const struct steer *l);
 void steer_reload(struct steer *l);
 
 /* Reads all counters; steer_counter and steer_counted return them. */
-int steer_count(struct steer *l) MESH_MUST_CHECK;
+[[nodiscard]] int steer_count(struct steer *l);
 struct nft_count steer_counter(const struct steer *l, const char *name);
 struct nft_count steer_counted(const struct steer *l, enum rules_counting what, const struct ip_addr *ip);
 
 /* As redirect in struct driver. */
-int steer_redirect(struct steer *l, const struct ip_addr *address, const struct ip_addr *from,
-                   const struct ip_addr *to) MESH_MUST_CHECK;
+[[nodiscard]] int steer_redirect(struct steer *l, const struct ip_addr *address, const struct ip_addr *from,
+                                 const struct ip_addr *to);
 /* Lists connections that this machine translated (dataplane/netlink/conntrack.h). */
-int steer_translated(struct steer *l, struct ct_flows *out) MESH_MUST_CHECK;
+[[nodiscard]] int steer_translated(struct steer *l, struct ct_flows *out);
 
 /* Removes the routes and neighbours of an earlier run that nothing wants any more. */
 void steer_sweep(struct steer *l, int vxlan_ifindex);

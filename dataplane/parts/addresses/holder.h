@@ -43,7 +43,7 @@ struct holder_config {
 	int wake_fd; /* an eventfd, written when holder_news() has news */
 };
 struct holder;
-int holder_start(const struct holder_config *c, struct holder **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int holder_start(const struct holder_config *c, struct holder **out, struct mesh_err *err);
 /* What the kernel has stays. NULL is fine. */
 void holder_stop(struct holder *h);
 /* Takes v. */

@@ -17,6 +17,6 @@ struct memo VEC(struct memo_entry);
 /* A file that is not there is empty. */
 void memo_load(const char *dir, const char *file, struct memo *out);
 /* An empty one removes the file. -errno. */
-int memo_save(const char *dir, const char *file, const struct memo *m) MESH_MUST_CHECK;
+[[nodiscard]] int memo_save(const char *dir, const char *file, const struct memo *m);
 const struct memo_entry *memo_get(const struct memo *m, const char *name);
 void memo_add(struct memo *m, const char *name, uint32_t value);

@@ -24,10 +24,10 @@ struct passing_rule {
 struct passing_rules VEC(struct passing_rule);
 
 struct passing;
-int passing_open(const char *mark, struct passing **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int passing_open(const char *mark, struct passing **out, struct mesh_err *err);
 /* The tables stay. NULL is fine. */
 void passing_close(struct passing *p);
 /* Does nothing if the rules are those of the last call. Without rules it removes the tables. */
-int passing_apply(struct passing *p, const struct passing_rules *rules, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int passing_apply(struct passing *p, const struct passing_rules *rules, struct mesh_err *err);
 /* If somebody has removed a table, the next passing_apply() makes it again. */
 void passing_check(struct passing *p);

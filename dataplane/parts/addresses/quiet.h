@@ -10,4 +10,4 @@
 #include "base/core/schema.h"
 
 /* Changes the settings of these links where they would not do, and restores those of all others. -errno. */
-int quiet_apply(const char *run_dir, const struct str_list *links) MESH_MUST_CHECK;
+[[nodiscard]] int quiet_apply(const char *run_dir, const struct str_list *links);

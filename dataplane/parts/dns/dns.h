@@ -42,7 +42,7 @@ struct dns_query {
 };
 
 /* Parses a query. Returns DNS_NOERROR; or the response code to answer with, by dns_build and q; or DNS_DROP. */
-int dns_query_parse(const uint8_t *msg, size_t n, struct dns_query *q) MESH_MUST_CHECK;
+[[nodiscard]] int dns_query_parse(const uint8_t *msg, size_t n, struct dns_query *q);
 
 /*
  * Writes the answer to q, whose message is msg, and returns its length (at most limit, at least 12 + question).
@@ -72,7 +72,7 @@ struct dns_response {
 	size_t n_ttls;
 };
 /* MESH_E_PROTOCOL when it is malformed or not an answer to q's question. The id is the caller's to compare. */
-int dns_response_parse(const uint8_t *msg, size_t n, const struct dns_query *q, struct dns_response *r) MESH_MUST_CHECK;
+[[nodiscard]] int dns_response_parse(const uint8_t *msg, size_t n, const struct dns_query *q, struct dns_response *r);
 /*
  * Makes the answer to q from another resolver's answer: n bytes at msg, without an OPT record. client is q's message:
  * the answer gets its id, the letter case of its question and, if it had an OPT record and limit leaves room, one of

@@ -22,7 +22,7 @@ struct dns_server_config {
 	const char *run_dir; /* The next daemon finds the processes by this directory. It may be NULL. */
 };
 /* The program is that of confined_use(CONFINED_SHIM). Upstream sockets are in the network namespace of the caller. */
-int dns_server_start(const struct dns_server_config *c, struct dns_server **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int dns_server_start(const struct dns_server_config *c, struct dns_server **out, struct mesh_err *err);
 /* All tasks have been set, so the resolver of an earlier daemon can end. Until then both answer. */
 void dns_server_take_over(struct dns_server *s);
 /* Ends the resolver too. */

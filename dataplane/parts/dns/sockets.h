@@ -8,7 +8,7 @@
 #include "dataplane/parts/dns/upstream.h"
 
 /* Opens UDP and TCP sockets at 127.0.0.11:53 in the namespace of the calling thread. */
-int dns_sockets_open(int *udp, int *tcp, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int dns_sockets_open(int *udp, int *tcp, struct mesh_err *err);
 /* The port of a socket of that type (SOCK_DGRAM, SOCK_STREAM) at 127.0.0.11; 0: it is none. */
 uint16_t dns_socket_port(int fd, int type);
 

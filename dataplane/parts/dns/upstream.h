@@ -24,7 +24,7 @@ struct dns_upstreams {
 };
 
 /* "10.1.1.1", "10.1.1.1#5353" or "fe80::1%eth0". */
-int dns_upstream_parse(const char *text, struct dns_upstream *out) MESH_MUST_CHECK;
+[[nodiscard]] int dns_upstream_parse(const char *text, struct dns_upstream *out);
 /* Returns that text. The caller frees it. */
 char *dns_upstream_text(const struct dns_upstream *u);
 socklen_t dns_upstream_sockaddr(const struct dns_upstream *u, struct sockaddr_storage *ss);

@@ -18,7 +18,7 @@ static inline bool flows_are_fast(const struct dp_tnet *n)
  * Sorts the connections of conntrack between these interfaces and their networks. commands gets what rules would have
  * noted of them, and plain the untranslated ones that lead to a peer.
  */
-int flows_sort(const struct node *node, const struct fast_ifaces *ifaces, const struct map *peers, struct map *commands,
-               struct ct_flows *plain) MESH_MUST_CHECK;
+[[nodiscard]] int flows_sort(const struct node *node, const struct fast_ifaces *ifaces, const struct map *peers,
+                             struct map *commands, struct ct_flows *plain);
 /* Enters the tasks' open connections on overlays into conntrack. A firewall would take them for new ones without a SYN. */
-int flows_track(const struct node *node) MESH_MUST_CHECK;
+[[nodiscard]] int flows_track(const struct node *node);

@@ -10,4 +10,4 @@
 #include "dataplane/netlink/nfnl.h"
 
 /* Makes the table unless it is there as it should be, or removes it. */
-int fw_private_keep(struct nfnl *l, const char *mark, bool six, bool wanted, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int fw_private_keep(struct nfnl *l, const char *mark, bool six, bool wanted, struct mesh_err *err);

@@ -11,15 +11,15 @@
 #include "dataplane/parts/firewall/ruleset.h"
 
 /* Adds the tables of nftables that are not ours. Without all, only those that may concern clients get their rules. */
-int fw_survey_nft(struct nfnl *l, const char *mark, bool all, struct fw_tables *out) MESH_MUST_CHECK;
+[[nodiscard]] int fw_survey_nft(struct nfnl *l, const char *mark, bool all, struct fw_tables *out);
 /* Adds those of iptables-legacy. */
-int fw_survey_legacy(bool all, struct fw_tables *out) MESH_MUST_CHECK;
+[[nodiscard]] int fw_survey_legacy(bool all, struct fw_tables *out);
 
 /* Takes a step that was planned for t. */
-int fw_step_apply_nft(struct nfnl *l, const struct fw_table *t, const struct fw_step *s, const char *mark,
-                      struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int fw_step_apply_nft(struct nfnl *l, const struct fw_table *t, const struct fw_step *s, const char *mark,
+                                    struct mesh_err *err);
 /* Takes the next step in the shared legacy table of a protocol, which it reads again under iptables' lock. */
-int fw_step_apply_legacy(bool six, const struct fw_wanted *w, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int fw_step_apply_legacy(bool six, const struct fw_wanted *w, struct mesh_err *err);
 
 /* The decoders. Pure; their input is not trusted. fw_nft_take is the nfnl_fn for chains and rules of one family. */
 struct fw_nft_reading {

@@ -17,6 +17,6 @@ struct fw_own {
 	const struct port_set *targets; /* ports of tasks that FORWARD may have to see */
 };
 /* Makes the table, unless it is there as it should be, and adds the targets. */
-int fw_own_apply(struct nfnl *l, const struct fw_own *o, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int fw_own_apply(struct nfnl *l, const struct fw_own *o, struct mesh_err *err);
 /* A table that is not there is fine. */
-int fw_own_remove(struct nfnl *l, const char *mark, bool six, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int fw_own_remove(struct nfnl *l, const char *mark, bool six, struct mesh_err *err);

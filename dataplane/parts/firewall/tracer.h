@@ -25,7 +25,7 @@ struct tracer_config {
 };
 
 /* *out is NULL if no other program has a table. */
-int tracer_open(const struct tracer_config *c, struct tracer **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int tracer_open(const struct tracer_config *c, struct tracer **out, struct mesh_err *err);
 /* Moves the drops to out, unless that is NULL. */
 void tracer_close(struct tracer *t, struct traced_drops *out);
 /* Reads the events so far. */

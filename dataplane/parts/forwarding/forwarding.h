@@ -23,11 +23,11 @@ struct forwarding_config {
 };
 
 /* The caller closes *out, also after an error. */
-int forwarding_open(const struct forwarding_config *c, struct forwarding **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int forwarding_open(const struct forwarding_config *c, struct forwarding **out, struct mesh_err *err);
 /* The kernel's state stays. NULL is fine. */
 void forwarding_close(struct forwarding *f);
 /* The switch stays off if the table cannot be made. */
-int forwarding_enable(struct forwarding *f, bool six, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int forwarding_enable(struct forwarding *f, bool six, struct mesh_err *err);
 /* Follows the machine's bridges. */
 void forwarding_observe(struct forwarding *f, const struct kern_links *links, const struct kern_routes *routes);
 /* Writes the rules again after a failure, or if the ruleset has changed and they differ. */

@@ -18,7 +18,7 @@ struct host_watch {
 void host_watch_fini(struct host_watch *w);
 
 /* Replaces h->ports by what listens now: sorted, each port once a protocol. */
-int host_ports(struct host_watch *w, struct dp_host *h) MESH_MUST_CHECK;
+[[nodiscard]] int host_ports(struct host_watch *w, struct dp_host *h);
 /* Replaces h->addrs and h->subnets. */
 void host_links(const struct wire *w, const struct kern_links *links, const struct kern_addrs *addrs,
                 const struct kern_routes *routes, struct dp_host *h);

@@ -5,9 +5,9 @@
 #include "dataplane/parts/part.h"
 
 /* Fills t->nets and t->way_out, for a task whose namespace is ns. */
-int interfaces_resolve(struct interfaces_part *self, int ns, const struct dp_attach *a, struct dp_task *t,
-                       struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int interfaces_resolve(struct interfaces_part *self, int ns, const struct dp_attach *a, struct dp_task *t,
+                                     struct mesh_err *err);
 /* Makes the interfaces as t->nets has them, and attaches the driver. */
-int interfaces_wire(struct node *node, int ns, struct dp_task *t, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int interfaces_wire(struct node *node, int ns, struct dp_task *t, struct mesh_err *err);
 /* After a restart, the addresses of running tasks are reserved. This ends that for those of t, or with NULL for all. */
 void interfaces_unreserve(struct interfaces_part *self, const struct dp_task *t);

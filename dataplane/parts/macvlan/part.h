@@ -6,8 +6,8 @@
 
 bool macvlan_same(const struct dp_task_lans *l, const struct dp_attach *a);
 /* Gives the task the interfaces that a names, and no others. On an error it has those of before. */
-int macvlan_attach(struct node *node, struct dp_task *t, int ns, const struct dp_attach *a,
-                   struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int macvlan_attach(struct node *node, struct dp_task *t, int ns, const struct dp_attach *a,
+                                 struct mesh_err *err);
 void macvlan_detach(struct node *node, struct dp_task *t);
 /* Deletes what tasks have left that ended while no daemon ran. */
 void macvlan_sweep(struct node *node);

@@ -27,7 +27,7 @@ void nat_close(struct nat *n);
 void nat_remove(struct nat *n);
 
 /* Makes the device of a node behind NAT, whose name is an address of that device. Does nothing for other addresses. */
-int nat_own_name(struct nat *n, const char *data_path_addr, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int nat_own_name(struct nat *n, const char *data_path_addr, struct mesh_err *err);
 /* The nodes have changed. self: this node's data path address; source: the address that its tunnels leave from. */
 void nat_nodes(struct nat *n, const struct desired *s, const struct ip_addr *self, const struct ip_addr *source);
 

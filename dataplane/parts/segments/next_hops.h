@@ -9,6 +9,6 @@
 #include "dataplane/parts/segments/want.h"
 
 /* all: also looks into tasks that should have no entries, because an earlier daemon may have left some. */
-int next_hops_apply(struct map *next_hops, const struct node *node, const struct segment_list *segments, bool all,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int next_hops_apply(struct map *next_hops, const struct node *node, const struct segment_list *segments,
+                                  bool all, struct mesh_err *err);
 void next_hops_fini(struct map *next_hops);

@@ -31,12 +31,12 @@ static inline uint16_t wireguard_port(const struct node *node, int which)
 }
 
 /* which: 0 for the first device, 1 for the second. */
-int wireguard_make(struct wireguard_part *self, int which, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int wireguard_make(struct wireguard_part *self, int which, struct mesh_err *err);
 /* Gives the first device another key. */
-int wireguard_renew(struct wireguard_part *self) MESH_MUST_CHECK;
+[[nodiscard]] int wireguard_renew(struct wireguard_part *self);
 void wireguard_drop_second(struct wireguard_part *self);
 /* Tells the programs by which device to send. */
 void wireguard_aim(struct wireguard_part *self);
-int wireguard_set_peers(struct wireguard_part *self, int which) MESH_MUST_CHECK;
+[[nodiscard]] int wireguard_set_peers(struct wireguard_part *self, int which);
 /* Appends all other nodes that have a key for that device. Pure. */
 void wireguard_want(const struct desired *s, int which, uint16_t port, struct wg_peers *out);

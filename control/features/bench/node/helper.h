@@ -15,8 +15,7 @@ struct bench_helper;
 typedef void (*bench_answer_fn)(void *arg, const struct bench_answer *a);
 
 /* Returns 0 or -errno. */
-int bench_helper_start(uv_loop_t *loop, bench_answer_fn on_answer, void *arg,
-                       struct bench_helper **out) MESH_MUST_CHECK;
+[[nodiscard]] int bench_helper_start(uv_loop_t *loop, bench_answer_fn on_answer, void *arg, struct bench_helper **out);
 /* The last request must have been answered. */
 void bench_helper_ask(struct bench_helper *h, const struct bench_request *request);
 pid_t bench_helper_pid(const struct bench_helper *h);

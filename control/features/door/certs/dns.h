@@ -7,11 +7,11 @@
 #include "control/model/routes/certificate.h"
 
 /* Returns MESH_E_INVALID if a setting is wrong, or its secret is missing or damaged. */
-int dns01_check(const struct store *s, const struct md_acme_settings *settings, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int dns01_check(const struct store *s, const struct md_acme_settings *settings, struct mesh_err *err);
 bool dns01_proves(const struct md_acme_settings *settings, const char *host);
 /* Returns the seconds between setting a record and asking the server to check it. */
 unsigned dns01_wait_s(const struct md_acme_settings *settings);
 
 /* Reads the secret that the settings name, if any. No value has a newline. */
-int dns01_variables(const struct store *s, const struct md_acme_settings *settings, struct credentials *out,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int dns01_variables(const struct store *s, const struct md_acme_settings *settings,
+                                  struct credentials *out, struct mesh_err *err);

@@ -14,13 +14,13 @@ struct own_secrets {
 };
 
 /* Finds the secrets with these names, as own_secret_named does. labels are those of the service. */
-int own_find(const struct store *s, const struct str_map *labels, const struct str_list *names, struct own_secrets *out,
-             struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int own_find(const struct store *s, const struct str_map *labels, const struct str_list *names,
+                           struct own_secrets *out, struct mesh_err *err);
 /* The caller calls bundle_fini, also after a failure. */
-int own_read(const struct own_secrets *secrets, struct bundle *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int own_read(const struct own_secrets *secrets, struct bundle *out, struct mesh_err *err);
 /* Fails unless the certificate is one for this host. */
-int own_covers(const struct own_secrets *secrets, const struct bundle *b, const char *host,
-               struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int own_covers(const struct own_secrets *secrets, const struct bundle *b, const char *host,
+                             struct mesh_err *err);
 
 /* Does a label of the service name the secret with this id? */
 bool own_is_used(const struct store *s, const struct md_service *service, const char *secret);
@@ -28,7 +28,7 @@ bool own_is_used(const struct store *s, const struct md_service *service, const 
  * Admits a spec's own certificate. One that has expired is refused only if the request brings it, so that the service can
  * still be scaled and updated. old is NULL for a new service. warnings may be NULL.
  */
-int own_admit(const struct store *s, const struct md_service_spec *spec, const struct md_service *old, int64_t now,
-              struct str_list *warnings, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int own_admit(const struct store *s, const struct md_service_spec *spec, const struct md_service *old,
+                            int64_t now, struct str_list *warnings, struct mesh_err *err);
 /* Returns the secret that a label of a service names: that of its stack, or else the one with this very name, or NULL. */
 const struct md_secret *own_secret_named(const struct store *s, const struct str_map *labels, const char *name);

@@ -17,8 +17,8 @@ struct door_files {
  * Writes the files that have changed since the last call, and removes certificates that are not wanted. config gets the
  * mark of door_config_head; changed says whether any file has.
  */
-int door_files_write(struct door_files *f, const struct door_want *w, unsigned cpus, char config[DOOR_MARK_MAX],
-                     bool *changed, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int door_files_write(struct door_files *f, const struct door_want *w, unsigned cpus,
+                                   char config[DOOR_MARK_MAX], bool *changed, struct mesh_err *err);
 /* Could a process have started from the directory? */
 bool door_files_exist(const struct door_files *f);
 /* The next write replaces all files. */

@@ -14,5 +14,5 @@
 #define DOOR_REQUESTS_BYTES (1 << 20)
 
 /* Makes the pipe if it is missing. Returns an fd that reads and writes without blocking, or -errno. */
-int door_requests_open(const char *run_dir) MESH_MUST_CHECK;
+[[nodiscard]] int door_requests_open(const char *run_dir);
 bool door_requests_exist(const char *run_dir);

@@ -22,12 +22,12 @@ struct door_user {
 /* Returns the account of Debian's package, or else an id that no account has. */
 struct door_user door_user_find(void);
 /* Makes dir. The user may read the files that are made in it with mode 0640. */
-int door_dir_make(const char *dir, struct door_user user, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int door_dir_make(const char *dir, struct door_user user, struct mesh_err *err);
 
 #define DOOR_PORT_SOCKETS 4
 /*
  * Listens on both ports of all addresses, in the order of enum door_fd. After an error, such as -EADDRINUSE, no socket
  * is open, and *failed_port says which port it was.
  */
-int door_ports_open(int fds[DOOR_PORT_SOCKETS], unsigned *failed_port, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int door_ports_open(int fds[DOOR_PORT_SOCKETS], unsigned *failed_port, struct mesh_err *err);
 void door_ports_close(int fds[DOOR_PORT_SOCKETS]);

@@ -18,14 +18,14 @@ struct door_place {
 	char addr[IP_ADDR_TEXT_MAX];
 	enum door_ports ports;
 };
-int door_place_save(const char *dir, const struct door_place *p, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int door_place_save(const char *dir, const struct door_place *p, struct mesh_err *err);
 bool door_place_load(const char *dir, struct door_place *out);
 
 /* Notes which program is to be HAProxy. Returns whether another one was noted. */
 bool door_program_note(const char *dir, const char *program);
 
-int door_state_save(const char *dir, const struct door_state *s, const node_id *self,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int door_state_save(const char *dir, const struct door_state *s, const node_id *self,
+                                  struct mesh_err *err);
 /* Fills s, which must be empty, and leaves its version 0. Returns false if no state is saved. */
 bool door_state_load(const char *dir, struct door_state *s, node_id *self);
 /* Removes the saved state, so that the next daemon does not load one that is older than the proxy's. */

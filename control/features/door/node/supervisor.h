@@ -27,7 +27,7 @@ struct supervisor_setup {
 	int requests;     /* This becomes HAProxy's standard output. It may be -1. */
 };
 /* Starts a supervisor, which outlives the daemon. Its network namespace exists from the first event on. */
-int supervisor_spawn(uv_loop_t *loop, const struct supervisor_setup *s, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int supervisor_spawn(uv_loop_t *loop, const struct supervisor_setup *s, struct mesh_err *err);
 /* Returns the id of the supervisor of dir, or 0 if none runs. */
 pid_t supervisor_pid(const char *dir);
 /* Ends the supervisor and its HAProxy. Blocks until the ports are free, which takes some milliseconds. */

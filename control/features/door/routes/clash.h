@@ -19,7 +19,7 @@ const struct md_service *route_rival(const struct store *s, const char *self, co
 const struct md_service *route_older_rival(const struct store *s, const struct md_service *svc,
                                            const struct md_http *mine, const char *host, char **why);
 /* Checks one route of a service against those before it. */
-int route_check_own(const struct md_http *all, const struct md_http *r, const char *host,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int route_check_own(const struct md_http *all, const struct md_http *r, const char *host,
+                                  struct mesh_err *err);
 /* This is a cheap test. If it returns false, the other service has no name of these routes. */
 bool route_may_share(const struct md_service *other, const struct md_http *all);

@@ -16,10 +16,10 @@ struct bundle {
 };
 
 /* The blocks may be in any order, with other text between them. Dates and trust are not checked. */
-int bundle_read(const void *text, size_t n, struct bundle *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int bundle_read(const void *text, size_t n, struct bundle *out, struct mesh_err *err);
 void bundle_fini(struct bundle *b);
 
 /* Checks that the text has at least one certificate and no key, and returns only the certificates. The caller frees. */
-int bundle_read_roots(const char *text, char **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int bundle_read_roots(const char *text, char **out, struct mesh_err *err);
 /* Fails if no chain can end at any of these certificates at that time, in ns since 1970. */
-int bundle_check_roots(const char *text, int64_t now, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int bundle_check_roots(const char *text, int64_t now, struct mesh_err *err);

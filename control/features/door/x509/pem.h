@@ -20,7 +20,7 @@ struct pem_blocks {
 };
 
 /* Skips text between blocks. Returns MESH_E_INVALID if a block is damaged, or if there are too many. */
-int pem_read(const void *text, size_t n, struct pem_blocks *out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int pem_read(const void *text, size_t n, struct pem_blocks *out, struct mesh_err *err);
 void pem_fini(struct pem_blocks *b);
 #define CLEAN_PEM __attribute__((cleanup(pem_fini)))
 

@@ -57,7 +57,7 @@ void volume_give_up_deleted(struct store_tx *tx, const char *name);
  * Lets the next task start on an empty volume: the copies become old. from (nullable) names the node of the copy to give
  * up, if several are in use; the other ones in use stay.
  */
-int volume_forget(struct store_tx *tx, const char *name, const char *from, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int volume_forget(struct store_tx *tx, const char *name, const char *from, struct mesh_err *err);
 /* Makes the node's copy the one in use, in place of all others; or, with from, in place of that node's. */
-int volume_use(struct store_tx *tx, const char *name, const struct md_node *node, const char *from,
-               struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int volume_use(struct store_tx *tx, const char *name, const struct md_node *node, const char *from,
+                             struct mesh_err *err);

@@ -11,7 +11,7 @@
 #include "control/model/wire/wire.h"
 
 /* Checks the labels by which a service asks for backups of its bind mounts. */
-int folders_admit(const struct md_service_spec *spec, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int folders_admit(const struct md_service_spec *spec, struct mesh_err *err);
 /* Adds a warning for each such label that names no bind mount. */
 void folders_warn(const struct md_service_spec *spec, struct str_list *warnings);
 /* Stores the folders and the mounted files with which the service's tasks run. disks comes from volumes_disks. */

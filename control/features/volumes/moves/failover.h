@@ -18,8 +18,7 @@
 #include "control/features/volumes/moves/set.h"
 
 /* Returns MESH_E_CONFLICT if the set would not fail over, whatever happened to its node. */
-int failover_check_setup(const struct store_tx *tx, const struct standby_set *set,
-                         struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int failover_check_setup(const struct store_tx *tx, const struct standby_set *set, struct mesh_err *err);
 /* Takes the takeovers that have begun through their states. The caller has called fences_judge. */
 void failover_follow(struct mover *mv);
 /*

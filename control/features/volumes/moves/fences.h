@@ -24,6 +24,6 @@ bool fence_node_gone(const struct mover *mv, const struct md_node *n);
 /* Gives each node the fence that it needs, and ends freezes. wanted maps node ids to a struct str_list of volumes. */
 void fences_order(struct store_tx *tx, const struct map *wanted);
 /* Returns MESH_E_CONFLICT if the node would not freeze the tasks of this volume. */
-int fence_check(const struct md_node *n, const char *volume, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int fence_check(const struct md_node *n, const char *volume, struct mesh_err *err);
 /* Fills the order for the node. */
 void fence_order_of(const struct store *s, const struct md_node *n, struct wire_fence *out);

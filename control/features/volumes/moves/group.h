@@ -27,16 +27,16 @@ void move_group_of(struct move_group *g, const struct store_tx *tx, const char *
 void move_group_of_standby(struct move_group *g, const struct store_tx *tx, const char *from, const char *volume);
 void move_group_fini(struct move_group *g);
 /* Returns MESH_E_CONFLICT if the group can go nowhere. */
-int move_group_check(const struct move_group *g, const struct store_tx *tx, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int move_group_check(const struct move_group *g, const struct store_tx *tx, struct mesh_err *err);
 /*
  * Returns MESH_E_CONFLICT if the node cannot take the group, because of its state, constraints, or data of its own. The
  * scheduler checks resources and ports.
  */
-int move_group_fits(const struct move_group *g, const struct store_tx *tx, const struct md_node *to,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int move_group_fits(const struct move_group *g, const struct store_tx *tx, const struct md_node *to,
+                                  struct mesh_err *err);
 /* Returns MESH_E_CONFLICT if the node's disk has no room for the group beside the bytes that are arriving. */
-int move_group_space(const struct move_group *g, const struct store_tx *tx, const struct md_node *to, int64_t arriving,
-                     struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int move_group_space(const struct move_group *g, const struct store_tx *tx, const struct md_node *to,
+                                   int64_t arriving, struct mesh_err *err);
 /* Returns the bytes that a move, which may be NULL, has yet to bring to a node. */
 int64_t move_arriving(const struct store_tx *tx, const struct md_move *m, const char *node);
 

@@ -8,7 +8,7 @@
 #include "control/features/volumes/moves/group.h"
 
 /* Returns MESH_E_CONFLICT if the group can go nowhere, or its node does not answer. */
-int move_check_source(const struct store_tx *tx, const struct move_group *g, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int move_check_source(const struct store_tx *tx, const struct move_group *g, struct mesh_err *err);
 /* Creates the move of a group that has passed its checks. id must be new. */
 struct md_move *move_create(struct store_tx *tx, const char *id, const struct move_group *g, const struct md_node *to);
 /* Ends an open move. The copy on its source stays in use. */
@@ -19,11 +19,11 @@ void move_cancel(struct store_tx *tx, const char *id, const char *why);
  * or "" if the volume is on that node. from is the id of the node with the copy, or NULL if one copy is in use.
  * The errors are MESH_E_NOT_FOUND and MESH_E_CONFLICT.
  */
-int move_request(struct store_tx *tx, const char *volume, const char *from, const struct md_node *to,
-                 char id[MESH_ID_LEN + 1], struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int move_request(struct store_tx *tx, const char *volume, const char *from, const struct md_node *to,
+                               char id[MESH_ID_LEN + 1], struct mesh_err *err);
 /*
  * Cancels the volume's move, and puts its id into id. Returns MESH_E_NOT_FOUND if none is open, and MESH_E_CONFLICT if a
  * drain would begin it again.
  */
-int move_request_cancel(struct store_tx *tx, const char *volume, char id[MESH_ID_LEN + 1],
-                        struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int move_request_cancel(struct store_tx *tx, const char *volume, char id[MESH_ID_LEN + 1],
+                                      struct mesh_err *err);

@@ -34,7 +34,6 @@ void standby_each_wish(const struct store *s,
  * The volume must ask for a standby. Returns MESH_E_CONFLICT if none can be kept, or if it could not take over by itself
  * as the labels ask.
  */
-int standby_check(const struct store_tx *tx, const struct md_volume *v, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int standby_check(const struct store_tx *tx, const struct md_volume *v, struct mesh_err *err);
 /* Checks the labels of a spec's volumes. Those that old has already are from before they had a meaning. */
-int standby_admit(const struct md_service_spec *spec, const struct md_service *old,
-                  struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int standby_admit(const struct md_service_spec *spec, const struct md_service *old, struct mesh_err *err);

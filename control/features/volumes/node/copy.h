@@ -48,12 +48,12 @@ struct volume_move {
 /* Sets the moves that this node is an end of. Their volumes cannot be removed. What other moves have left is deleted. */
 void agent_moves_follow(struct agent *a, const struct volume_move *moves, size_t n);
 /* Starts the sending end of a pass. In the last one, no container may have the volume. The caller clears meta. */
-int agent_move_send(struct agent *a, const struct wire_move *o, const char *name, const struct volume_job_ops *ops,
-                    void *arg, struct agent_volume *meta, struct volume_job **out,
-                    struct mesh_err *err) MESH_MUST_CHECK;
-int agent_move_receive(struct agent *a, const char *id, const struct agent_volume *meta,
-                       const struct volume_job_ops *ops, void *arg, struct volume_job **out,
-                       struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int agent_move_send(struct agent *a, const struct wire_move *o, const char *name,
+                                  const struct volume_job_ops *ops, void *arg, struct agent_volume *meta,
+                                  struct volume_job **out, struct mesh_err *err);
+[[nodiscard]] int agent_move_receive(struct agent *a, const char *id, const struct agent_volume *meta,
+                                     const struct volume_job_ops *ops, void *arg, struct volume_job **out,
+                                     struct mesh_err *err);
 struct volume_install;
 /* Turns the received copies into volumes, in place of empty ones and of those that a move has left. */
 struct volume_install *agent_move_install(struct agent *a, const char *id, const struct agent_volume *metas, size_t n,
@@ -68,16 +68,16 @@ void agent_standbys_follow(struct agent *a, const struct wire_moves *orders);
 
 /* The source takes one snapshot of all volumes of an order. Its files stay on the disk for the next one. */
 struct standby_snapshot;
-int standby_snapshot_take(struct agent *a, const struct wire_move *o, agent_done_fn cb, void *arg,
-                          struct standby_snapshot **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int standby_snapshot_take(struct agent *a, const struct wire_move *o, agent_done_fn cb, void *arg,
+                                        struct standby_snapshot **out, struct mesh_err *err);
 /* Returns when the tasks were frozen, or 0 if the snapshot is not complete. */
 int64_t standby_snapshot_time(const struct standby_snapshot *s);
 /* Returns whether the order still names the snapshot's volumes. */
 bool standby_snapshot_is_for(const struct standby_snapshot *s, const struct wire_move *o);
 /* Starts the sending end for one of its volumes, by the order as it is now. The caller clears meta. */
-int standby_snapshot_send(const struct standby_snapshot *s, const struct wire_move *o, const char *name,
-                          const struct volume_job_ops *ops, void *arg, struct agent_volume *meta,
-                          struct volume_job **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int standby_snapshot_send(const struct standby_snapshot *s, const struct wire_move *o, const char *name,
+                                        const struct volume_job_ops *ops, void *arg, struct agent_volume *meta,
+                                        struct volume_job **out, struct mesh_err *err);
 /* Cancels the snapshot if it still runs. s may be NULL. */
 void standby_snapshot_free(struct standby_snapshot *s);
 
@@ -88,9 +88,9 @@ struct pass_stamping *pass_stamping_start(struct agent *a, const struct agent_vo
 void pass_stamping_cancel(struct pass_stamping *p);
 
 /* These two work as for a move. The replaced standbys become the spare trees, which the next pass changes. */
-int agent_standby_receive(struct agent *a, const char *id, const struct agent_volume *meta,
-                          const struct volume_job_ops *ops, void *arg, struct volume_job **out,
-                          struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int agent_standby_receive(struct agent *a, const char *id, const struct agent_volume *meta,
+                                        const struct volume_job_ops *ops, void *arg, struct volume_job **out,
+                                        struct mesh_err *err);
 struct volume_install *agent_standby_install(struct agent *a, const char *id, const struct agent_volume *metas,
                                              size_t n, agent_done_fn cb, void *arg);
 
@@ -124,8 +124,9 @@ struct volume_backup_ops {
 	 */
 	void (*on_step)(void *arg, const struct volume_backup_facts *f);
 };
-int agent_volume_backup(struct agent *a, const struct volume_backup_spec *spec, const struct volume_backup_ops *ops,
-                        void *arg, struct volume_backup **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int agent_volume_backup(struct agent *a, const struct volume_backup_spec *spec,
+                                      const struct volume_backup_ops *ops, void *arg, struct volume_backup **out,
+                                      struct mesh_err *err);
 /* It may call back before it returns. */
 void volume_backup_proceed(struct volume_backup *b);
 void volume_backup_resume(struct volume_backup *b);
@@ -151,8 +152,9 @@ struct volume_restore_ops {
 	void (*on_end)(void *arg, int code, const struct volume_restore_facts *f, const struct mesh_err *err);
 };
 /* Creates the volume if it is missing. */
-int agent_volume_restore(struct agent *a, const struct volume_restore_spec *spec, const struct volume_restore_ops *ops,
-                         void *arg, struct volume_restore **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int agent_volume_restore(struct agent *a, const struct volume_restore_spec *spec,
+                                       const struct volume_restore_ops *ops, void *arg, struct volume_restore **out,
+                                       struct mesh_err *err);
 /* Queues all n bytes of the archive; n = 0 ends it. Returns false if the caller should wait for on_room. */
 bool volume_restore_write(struct volume_restore *r, const void *p, size_t n);
 /* Call it only before the end of the archive. */

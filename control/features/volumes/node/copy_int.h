@@ -9,8 +9,8 @@
 /* ---- job_uv.c ---- */
 
 /* args has the arguments after the program's name, and ends with NULL. */
-int volume_job_start(struct agent *a, const char *const *args, const struct volume_job_ops *ops, void *arg,
-                     struct volume_job **out, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int volume_job_start(struct agent *a, const char *const *args, const struct volume_job_ops *ops,
+                                   void *arg, struct volume_job **out, struct mesh_err *err);
 /* Sends last as the end of its input, and lets it end by itself. No callback follows. */
 void volume_job_dismiss(struct volume_job *j, const char *last);
 
@@ -30,13 +30,13 @@ char *staging_make_unique(struct agent *a, const char *prefix, struct mesh_err *
  */
 char *staging_work(struct agent *a, const char *folder, const struct agent_volume *v, struct mesh_err *err);
 /* Fails with MESH_E_INVALID unless the id and the volume of an order are safe in a path. */
-int staging_check_names(const char *id, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int staging_check_names(const char *id, const char *name, struct mesh_err *err);
 /* Deletes a staging folder, or one in it, in the background. path may be NULL. */
 void staging_discard(struct agent *a, const char *path);
 /* Discards all folders with this prefix, but those whose id is in keep. */
 void staging_discard_all(struct agent *a, const char *prefix, const struct str_list *keep);
 /* Fails with MESH_E_CONFLICT if a container runs with the volume. */
-int staging_check_stopped(struct agent *a, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int staging_check_stopped(struct agent *a, const char *name, struct mesh_err *err);
 /* This says which files a copy may replace. */
 enum replace {
 	REPLACE_NONE,
@@ -48,13 +48,13 @@ enum replace {
  * Fails with MESH_E_CONFLICT unless the copy may replace the volume of its name: no container runs with that, its files
  * are in its own directory, and replace covers them. A missing volume may be replaced.
  */
-int staging_may_install(struct agent *a, const struct agent_volume *copy, enum replace replace,
-                        struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int staging_may_install(struct agent *a, const struct agent_volume *copy, enum replace replace,
+                                      struct mesh_err *err);
 /* Makes each FOLDER/NAME, whose files are on disk, the volume NAME. The volume that it replaces is discarded with folder. */
 struct volume_install *staging_install(struct agent *a, const char *folder, const struct agent_volume *metas, size_t n,
                                        enum replace replace, agent_done_fn cb, void *arg);
 /* Call it before a spare tree changes: no later daemon completes an install of this folder that has failed. */
-int staging_forget_renames(const char *folder, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int staging_forget_renames(const char *folder, struct mesh_err *err);
 
 /* ---- move_uv.c ---- */
 
@@ -62,8 +62,8 @@ int staging_forget_renames(const char *folder, struct mesh_err *err) MESH_MUST_C
  * Describes a volume that the order lets this node send, with its next pass, if the disk has the copy that the order names.
  * The caller clears meta.
  */
-int move_source_get(struct agent *a, const struct wire_move *o, const char *name, struct agent_volume *meta,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int move_source_get(struct agent *a, const struct wire_move *o, const char *name,
+                                  struct agent_volume *meta, struct mesh_err *err);
 
 /* ---- freeze_uv.c ---- */
 
@@ -81,6 +81,6 @@ struct freeze_spec {
 struct freeze *freeze_start(struct agent *a, const struct freeze_spec *spec, agent_done_fn cb, void *arg);
 unsigned freeze_count(const struct freeze *f);
 /* Fails with MESH_E_OUT_OF_SEQUENCE if somebody has thawed a task, for example to stop it. */
-int freeze_check(const struct freeze *f, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int freeze_check(const struct freeze *f, struct mesh_err *err);
 /* Thaws the tasks and frees f, which may be NULL. No callback follows. */
 void freeze_end(struct freeze *f);

@@ -21,8 +21,8 @@ struct snapshot_spec {
 	void *arg;
 };
 
-int snapshot_start(struct agent *a, const struct snapshot_spec *spec, struct snapshot **out,
-                   struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int snapshot_start(struct agent *a, const struct snapshot_spec *spec, struct snapshot **out,
+                                 struct mesh_err *err);
 /* It may call on_end before it returns. */
 void snapshot_proceed(struct snapshot *s);
 struct volume_backup_facts snapshot_facts(const struct snapshot *s);

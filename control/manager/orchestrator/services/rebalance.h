@@ -11,4 +11,4 @@ struct reconcile;
 
 void rebalance_decide(struct reconcile *rec);
 /* Starts moving tasks until nodes have equally many. MESH_E_INVALID: not a replicated service with strategy spread. */
-int orch_rebalance(struct md_service *service, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int orch_rebalance(struct md_service *service, struct mesh_err *err);

@@ -15,5 +15,5 @@ void orch_standalone(struct orch *orch);
  * want: for CREATE the whole task (desired state READY or RUNNING, networks by name), for RENAME id and name, else the
  * id. MESH_E_FORBIDDEN: the network is not attachable, or the task is not the node's.
  */
-int orch_run(struct store_tx *tx, enum wire_run_op op, const char *node, const struct md_task *want,
-             struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int orch_run(struct store_tx *tx, enum wire_run_op op, const char *node, const struct md_task *want,
+                           struct mesh_err *err);

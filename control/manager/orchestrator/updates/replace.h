@@ -5,4 +5,4 @@
 #include "control/manager/store/store.h"
 
 /* MESH_E_INVALID or MESH_E_CONFLICT: no task like this one could follow it. */
-int orch_replace_task(struct store_tx *tx, const struct md_task *t, struct mesh_err *err) MESH_MUST_CHECK;
+[[nodiscard]] int orch_replace_task(struct store_tx *tx, const struct md_task *t, struct mesh_err *err);

@@ -36,8 +36,8 @@ struct conversion {
 	size_t size; /* of the result */
 };
 /* MESH_E_UNSUPPORTED when the two are of different kinds. The caller calls conversion_fini() in any case. */
-int conversion_init(struct conversion *c, struct btype from, struct btype to) MESH_MUST_CHECK;
+[[nodiscard]] int conversion_init(struct conversion *c, struct btype from, struct btype to);
 void conversion_apply(const struct conversion *c, const void *in, void *out);
 void conversion_fini(struct conversion *c);
 /* Does all three for one value. */
-int btf_convert(struct btype from, const void *in, struct btype to, void *out) MESH_MUST_CHECK;
+[[nodiscard]] int btf_convert(struct btype from, const void *in, struct btype to, void *out);

@@ -21,14 +21,14 @@ struct lmap {
 	struct btype key, value;
 };
 /* value_struct: the name of the value's type, for segments, of which the kernel does not know it. */
-int lmap_open(struct lmap *m, const char *dir, const char *name, const char *value_struct) MESH_MUST_CHECK;
+[[nodiscard]] int lmap_open(struct lmap *m, const char *dir, const char *name, const char *value_struct);
 void lmap_close(struct lmap *m);
 /* Bytes a value takes in user space: per-CPU ones are many. */
 size_t lmap_value_bytes(const struct lmap *m);
-int lmap_get(struct lmap *m, uint32_t i, void *value) MESH_MUST_CHECK;
-int lmap_set(struct lmap *m, uint32_t i, const void *value) MESH_MUST_CHECK;
+[[nodiscard]] int lmap_get(struct lmap *m, uint32_t i, void *value);
+[[nodiscard]] int lmap_set(struct lmap *m, uint32_t i, const void *value);
 /* Every entry of a hash map or a trie, also while it changes. */
-int lmap_each(const struct lmap *m, struct map_walk *w, entry_fn fn, void *arg) MESH_MUST_CHECK;
+[[nodiscard]] int lmap_each(const struct lmap *m, struct map_walk *w, entry_fn fn, void *arg);
 
 /* Old index -> new index; 0 = gone. */
 struct renumber {
@@ -54,5 +54,5 @@ void copy_flows(struct copying *pass);
 /* Makes a pass that only shortens a gap of milliseconds. So it leaves out the tables whose walk would take longer. */
 void copy_small_tables(struct copying *pass);
 /* Copies the hash maps that only the daemon writes. */
-int copy_tables(const char *old, const char *new, const struct renumber *r) MESH_MUST_CHECK;
+[[nodiscard]] int copy_tables(const char *old, const char *new, const struct renumber *r);
 void copy_stats(const char *old, const char *new, const struct renumber *r);

@@ -12,6 +12,6 @@ struct asker {
 };
 
 /* These return a new socket, or -errno. The kernel picks its source port at random, and checks the sender of answers. */
-int way_from_here(const struct dns_upstream *to, const struct dns_ask *ask) MESH_MUST_CHECK;
+[[nodiscard]] int way_from_here(const struct dns_upstream *to, const struct dns_ask *ask);
 /* home is the node's namespace. */
-int way_from_task(const struct asker *task, int home, const struct dns_ask *ask) MESH_MUST_CHECK;
+[[nodiscard]] int way_from_task(const struct asker *task, int home, const struct dns_ask *ask);
