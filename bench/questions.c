@@ -8,7 +8,6 @@
  * of one question in this process and the resolver together, or the time until one answer has come.
  */
 #include <arpa/inet.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -20,7 +20,7 @@
 struct abi_addr {
 	__be32 w[4];
 };
-_Static_assert(sizeof(struct abi_addr) == 16, "address");
+static_assert(sizeof(struct abi_addr) == 16, "address");
 
 /* 254.0.0.1 stands for a client whose address lies in a network of its task. By IPv6 it follows the prefix 100::/96. */
 #define ABI_HIDDEN_CLIENT 0xfe000001U
@@ -132,7 +132,7 @@ struct abi_config {
 	__u32 closed_max;   /* entries of closed connections that a table keeps (bpf/maps/closed.h); an even number */
 	__u32 jiffy_ns;
 };
-_Static_assert(sizeof(struct abi_config) == 80, "config");
+static_assert(sizeof(struct abi_config) == 80, "config");
 
 /*
  * The daemon deletes the entries of a UDP flow that has been idle for this long (docs/internals/bpf-tables.md). A flow is a
@@ -213,7 +213,7 @@ struct abi_link {
 	__u8 flags;
 	__u8 pad;
 };
-_Static_assert(sizeof(struct abi_link) == 8, "link");
+static_assert(sizeof(struct abi_link) == 8, "link");
 
 /* The tc programs that are attached to devices. "before": PROG_ARRAY by these, see bpf/maps/handover.h. */
 enum abi_entry { ENTRY_UPLINK, ENTRY_LO, ENTRY_VXLAN, ENTRY_TASK, ENTRY_WIREGUARD, ENTRY_MAX };
@@ -267,7 +267,7 @@ struct abi_runtime {
 	__u64 removed[ABI_ALL_TABLES]; /* kernel and userspace: entries deleted from the LRU tables */
 	struct abi_use task_use[ABI_TASK_USES];
 };
-_Static_assert(sizeof(struct abi_runtime) == 216 + 8 * (ABI_NAMES + ABI_ALL_TABLES) + 56 * ABI_TASK_USES, "runtime");
+static_assert(sizeof(struct abi_runtime) == 216 + 8 * (ABI_NAMES + ABI_ALL_TABLES) + 56 * ABI_TASK_USES, "runtime");
 
 /* Identifies a service on one network, as abi_service.key does; all zero: a task of no service. */
 struct abi_who {
@@ -302,14 +302,14 @@ struct abi_iface {
 	__u32 netns[2];         /* cookie of the task's network namespace; zero: not known */
 	struct abi_who grantee; /* its service, on all networks */
 };
-_Static_assert(sizeof(struct abi_iface) == 156, "iface");
+static_assert(sizeof(struct abi_iface) == 156, "iface");
 
 /* "endpoints": HASH */
 struct abi_endpoint_key {
 	__u32 vni;
 	struct abi_addr ip;
 };
-_Static_assert(sizeof(struct abi_endpoint_key) == 20, "endpoint key");
+static_assert(sizeof(struct abi_endpoint_key) == 20, "endpoint key");
 
 /* Among the flags of an abi_iface and of an abi_endpoint, on the ingress network (bpf/overlay/proxy.h). */
 enum abi_proxy_flags {
@@ -329,7 +329,7 @@ struct abi_endpoint {
 	__u8 ruled; /* enum abi_policy, for tasks of this node */
 	struct abi_who who;
 };
-_Static_assert(sizeof(struct abi_endpoint) == 44, "endpoint");
+static_assert(sizeof(struct abi_endpoint) == 44, "endpoint");
 
 /*
  * "backends", "backend_stats" and "slots" are ARRAY_OF_MAPS of segments: arrays of one size, which userspace adds when
@@ -353,7 +353,7 @@ struct abi_backend {
 	__u8 spare;  /* gets no new flows from this node, whatever its state */
 	__u32 heard; /* kernel, for tasks of this node: bit (port % 32) of every TCP port that completed a handshake */
 };
-_Static_assert(sizeof(struct abi_backend) == 64, "backend");
+static_assert(sizeof(struct abi_backend) == 64, "backend");
 
 /*
  * "services": mmapable ARRAY, element 0 unused. cur and prev are Maglev tables in "slots": first chunk << 8 |
@@ -384,7 +384,7 @@ struct abi_service {
 	__u64 refused; /* kernel: packets and sockets that found no serving task */
 	struct abi_use use;
 };
-_Static_assert(sizeof(struct abi_service) == 128, "no element crosses a page");
+static_assert(sizeof(struct abi_service) == 128, "no element crosses a page");
 #define ABI_TURNS_SHIFT 40
 /* "turn_counts": ARRAY of u32, by a hash of caller, service and port: its connections so far. */
 #define ABI_TURN_BITS 14
@@ -404,7 +404,7 @@ _Static_assert(sizeof(struct abi_service) == 128, "no element crosses a page");
 struct abi_chunk {
 	__u32 slot[ABI_CHUNK];
 };
-_Static_assert(sizeof(struct abi_chunk) == 64, "a cache line");
+static_assert(sizeof(struct abi_chunk) == 64, "a cache line");
 
 /*
  * "vips": HASH, address -> service. Service 0: an address that a task leaves or has left, which only sockets look at.
@@ -439,7 +439,7 @@ struct abi_member_key {
 	__be32 vip;
 	__u32 pad;
 };
-_Static_assert(sizeof(struct abi_member_key) == 16, "member key");
+static_assert(sizeof(struct abi_member_key) == 16, "member key");
 
 /*
  * "ports": HASH of the published ports. "published": mmapable ARRAY of the same, read for every packet: element
@@ -466,7 +466,7 @@ struct abi_port {
 	__u8 kind;
 	__u8 flags;
 };
-_Static_assert(sizeof(struct abi_port) == 28, "port");
+static_assert(sizeof(struct abi_port) == 28, "port");
 #define ABI_PUBLISHED (3 * 65536)
 /* The low and the high bit tell TCP (6), UDP (17) and SCTP (132) apart. */
 #define ABI_PUBLISHED_AT(proto, port) ((((proto) & 1) | ((proto) >> 6 & 2)) << 16 | (port))
@@ -476,7 +476,7 @@ struct abi_published {
 	__u8 kind; /* enum abi_port_kind; the task of PORT_HOST is in "ports" */
 	__u8 flags;
 };
-_Static_assert(sizeof(struct abi_published) == 8, "a word");
+static_assert(sizeof(struct abi_published) == 8, "a word");
 
 /*
  * "nodes": HASH, underlay address -> route to the node. "node_cache": mmapable ARRAY of the same by a hash of the
@@ -488,7 +488,7 @@ struct abi_node {
 	__u32 mtu;
 	__be32 addr; /* the node's underlay address; 0 = free */
 };
-_Static_assert(sizeof(struct abi_node) == 16, "node");
+static_assert(sizeof(struct abi_node) == 16, "node");
 #define ABI_NODE_CACHE 1024
 #define ABI_NODE_CACHE_SLOT(addr) ((__u32)(addr) * 0x9e3779b1U >> 22)
 
@@ -509,7 +509,7 @@ struct abi_xdp_route {
 	__u32 mtu;
 	__u8 dmac[6], smac[6];
 };
-_Static_assert(sizeof(struct abi_xdp_route) == 40, "XDP route");
+static_assert(sizeof(struct abi_xdp_route) == 40, "XDP route");
 
 /*
  * "host_addrs": HASH, address -> enum abi_host_addr. "host_nets": LPM_TRIE -> u32, prefixes that are local by a route.
@@ -538,7 +538,7 @@ struct abi_flow_key {
 	__u8 v6; /* 1: IPv6 */
 	__u8 pad[2];
 };
-_Static_assert(sizeof(struct abi_flow_key) == 16, "flow key");
+static_assert(sizeof(struct abi_flow_key) == 16, "flow key");
 
 /* After this time the entry of a closed connection counts as free. */
 #define ABI_FLOW_REUSE_NS (120ULL * 1000000000)
@@ -574,7 +574,7 @@ struct abi_flow {
 	struct abi_addr dst6; /* IPv6: the address the client connected to */
 	__u64 client6; /* IPv6: tells clients apart that have the same name in .client. "udp_vip_flows": the socket */
 };
-_Static_assert(sizeof(struct abi_flow) == 64, "the kernel's 48 bytes and the key before it: two whole cache lines");
+static_assert(sizeof(struct abi_flow) == 64, "the kernel's 48 bytes and the key before it: two whole cache lines");
 
 /*
  * "choices": LRU_HASH, at the ingress node: backends of flows that began while their service's backends changed, or
@@ -627,7 +627,7 @@ struct abi_range_key {
 	__u32 kind;
 	struct abi_addr net;
 };
-_Static_assert(sizeof(struct abi_range_key) == 28, "range key");
+static_assert(sizeof(struct abi_range_key) == 28, "range key");
 
 /*
  * "split_ranges": LPM_TRIE, the clients of a service's published ports that follow other tables than its own. These are in
@@ -639,7 +639,7 @@ struct abi_split_key {
 	__u32 v6; /* 1: IPv6, so that ::/0 has no IPv4 clients */
 	struct abi_addr net;
 };
-_Static_assert(sizeof(struct abi_split_key) == 32, "split key");
+static_assert(sizeof(struct abi_split_key) == 32, "split key");
 struct abi_split {
 	__u32 service; /* index in "services" */
 };
@@ -661,7 +661,7 @@ struct abi_rule_key {
 	__be16 port;
 	struct abi_addr net;
 };
-_Static_assert(sizeof(struct abi_rule_key) == 32, "rule key");
+static_assert(sizeof(struct abi_rule_key) == 32, "rule key");
 
 /* "grants": LPM_TRIE, the addresses that a service was given for the host names of its rules. Port 0 is for all ports. */
 #define ABI_GRANTS_MAX (1 << 26) /* A trie takes no memory in advance, so every service can have its limit. */
@@ -672,7 +672,7 @@ struct abi_grant_key {
 	__be16 port;
 	struct abi_addr addr;
 };
-_Static_assert(sizeof(struct abi_grant_key) == 32, "grant key");
+static_assert(sizeof(struct abi_grant_key) == 32, "grant key");
 struct abi_grant {
 	__u32 used_s; /* CLOCK_MONOTONIC; 0: never */
 };
@@ -684,7 +684,7 @@ struct abi_answer_key {
 	__u32 rule[2];
 	struct abi_addr addr;
 };
-_Static_assert(sizeof(struct abi_answer_key) == 36, "answer key");
+static_assert(sizeof(struct abi_answer_key) == 36, "answer key");
 struct abi_answer {
 	__u32 at_s; /* CLOCK_MONOTONIC */
 	__u8 name[256];
@@ -701,7 +701,7 @@ struct abi_talk {
 	__u32 seen;
 	__u32 out; /* the task began */
 };
-_Static_assert(sizeof(struct abi_talk) == 28, "talk");
+static_assert(sizeof(struct abi_talk) == 28, "talk");
 
 /* "senders": LPM_TRIE, a task's address and UDP port -> the published port (__be16) that the host masquerades it to. */
 struct abi_sender_key {
@@ -710,7 +710,7 @@ struct abi_sender_key {
 	__be16 port;
 	__u16 v6;
 };
-_Static_assert(sizeof(struct abi_sender_key) == 12, "sender key");
+static_assert(sizeof(struct abi_sender_key) == 12, "sender key");
 
 /* "lans": HASH, VNI -> a network with a task here that has multicast or a router. */
 #define ABI_MEMBERS 256
@@ -720,7 +720,7 @@ struct abi_segment {
 	__be32 broadcast;
 	__be32 members[ABI_MEMBERS]; /* who gets multicast; zero after the last */
 };
-_Static_assert(sizeof(struct abi_segment) == 8 + 4 * ABI_MEMBERS, "segment");
+static_assert(sizeof(struct abi_segment) == 8 + 4 * ABI_MEMBERS, "segment");
 
 /* "affinity": LRU_HASH, the backend that gets a client's new flows. */
 #define AFFINITY_NETNS (1ULL << 63) /* client is the cookie of a task's network namespace, else an IPv4 address */
@@ -746,7 +746,7 @@ struct abi_fragment_key {
 	__u8 proto;
 	__u8 pad;
 };
-_Static_assert(sizeof(struct abi_fragment_key) == 16, "fragment key");
+static_assert(sizeof(struct abi_fragment_key) == 16, "fragment key");
 struct abi_fragment {
 	__be32 saddr, daddr;
 	__u32 ifindex; /* of a task here; 0 like node: out to a client */
@@ -766,7 +766,7 @@ struct abi_sock_key {
 	__u16 kind;
 	__u32 pad;
 };
-_Static_assert(sizeof(struct abi_sock_key) == 32, "sock key");
+static_assert(sizeof(struct abi_sock_key) == 32, "sock key");
 struct abi_sock {
 	struct abi_addr addr;
 	__u32 backend, uid;
@@ -851,8 +851,8 @@ struct abi_trace {
 	__u8 pad[6];
 	struct abi_addr six[SIX_MAX];
 };
-_Static_assert(sizeof(struct abi_trace) == 152, "trace");
-_Static_assert(EVENT_MAX <= 32, "notes");
+static_assert(sizeof(struct abi_trace) == 152, "trace");
+static_assert(EVENT_MAX <= 32, "notes");
 
 /* Packets of mesh.egress between a task's node and the holder of the address. No network has this VNI. */
 #define ABI_EGRESS_VNI 2
@@ -872,7 +872,7 @@ struct abi_probe {
 	__u32 answer; /* 0: a request */
 	__u32 kind;   /* enum abi_probe_kind */
 };
-_Static_assert(sizeof(struct abi_probe) == 24, "probe");
+static_assert(sizeof(struct abi_probe) == 24, "probe");
 enum abi_probe_kind {
 	PROBE_PLAIN,
 	PROBE_OFFER, /* struct abi_offer follows. A node without TCP shortcuts returns this kind unchanged */
@@ -902,7 +902,7 @@ struct abi_offer {
 	struct abi_label label;
 	struct abi_stream stream;
 };
-_Static_assert(sizeof(struct abi_offer) == 64, "nodes of all releases read it");
+static_assert(sizeof(struct abi_offer) == 64, "nodes of all releases read it");
 
 /* "shortcuts": HASH, at the sender: abi_stream -> this. */
 #define ABI_SHORTCUTS 1024

@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-static _Noreturn void out_of_memory(size_t size)
+[[noreturn]] static void out_of_memory(size_t size)
 {
 	fprintf(stderr, "meshd: out of memory (wanted %zu bytes)\n", size);
 	abort();

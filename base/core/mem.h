@@ -54,7 +54,7 @@ static inline void mesh_clean_close(int *fd)
 #define CLEAN_CLOSE __attribute__((cleanup(mesh_clean_close)))
 #define TAKE(p)                                                                                                        \
 	({                                                                                                             \
-		__typeof__(p) _taken = (p);                                                                            \
+		typeof(p) _taken = (p);                                                                                \
 		(p) = NULL;                                                                                            \
 		_taken;                                                                                                \
 	})

@@ -11,7 +11,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -225,7 +224,7 @@ void sch_encode(const struct schema *s, const void *obj, struct buf *out);
 
 /* Appends a zeroed element to a SCH_LIST and returns it. size: that of an element. */
 void *sch_list_add(void *list, size_t size);
-#define LIST_ADD(l) ((__typeof__((l)->v))sch_list_add((l), sizeof(*(l)->v)))
+#define LIST_ADD(l) ((typeof((l)->v))sch_list_add((l), sizeof(*(l)->v)))
 /* Frees a list whose elements have this schema, and leaves it empty. */
 void sch_list_clear(const struct schema *s, void *list);
 

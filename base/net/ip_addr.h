@@ -2,7 +2,6 @@
 /* Role: IP addresses as values, parsed from and written as text. Pure. Network byte order. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

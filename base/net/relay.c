@@ -11,7 +11,7 @@ struct head {
 	uint8_t kind, zero[3];
 	uint32_t length_be;
 };
-_Static_assert(sizeof(struct head) == 8, "the head of a frame");
+static_assert(sizeof(struct head) == 8, "the head of a frame");
 
 void relay_frame(struct buf *out, enum relay_kind kind, const void *p, size_t n)
 {

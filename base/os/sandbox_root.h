@@ -6,8 +6,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/core/err.h"
 
 /* Mounts a file or folder of the machine at the absolute path inside. A path that is NULL or missing is left out. */

@@ -5,8 +5,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 /* The target of a bind mount follows. This label of a service is "true" if backups have the mount, and "false" if not. */
 #define FOLDER_LABEL "mesh.backup."
 /* With this value backups have the mount, and it binds no task unless another service writes it. */

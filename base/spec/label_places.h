@@ -2,8 +2,6 @@
 /* Role: the one table of where each name that begins with "mesh." has an effect, for meshctl and the daemon. Pure. */
 #pragma once
 
-#include <stdbool.h>
-
 enum label_place {
 	LABEL_ELSEWHERE, /* a mapping that holds no labels, such as the options of a volume's driver */
 	LABEL_SERVICE,

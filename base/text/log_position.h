@@ -2,7 +2,6 @@
 /* Role: how far a task's log has been read, so that a second reading omits no line and repeats none. Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A line that begins so is the manager's, and has no position in the task's log. */

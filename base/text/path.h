@@ -2,8 +2,6 @@
 /* Role: paths as text. Pure: links are not followed. */
 #pragma once
 
-#include <stdbool.h>
-
 /* The shortest way to write a path: "/a//b/../c/" is "/a/c", and NULL or "" is ".". The caller frees. */
 char *path_clean(const char *path);
 /* The same for a path in a container, where a relative one begins at "/". */

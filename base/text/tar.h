@@ -2,7 +2,6 @@
 /* Role: the header of a tar entry as it is in an archive, and the only code that encodes one. Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

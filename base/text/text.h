@@ -6,8 +6,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/core/buf.h"
 #include "base/core/err.h"
 

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/text/utf8.h"
 
-#include <stdbool.h>
-
 size_t utf8_len(const void *text, size_t n)
 {
 	const unsigned char *s = text;

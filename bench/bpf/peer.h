@@ -28,7 +28,7 @@ struct peer_flow_key {
 	__u8 proto;
 	__u8 pad[3];
 };
-_Static_assert(sizeof(struct peer_flow_key) == 40, "as large as its model's");
+static_assert(sizeof(struct peer_flow_key) == 40, "as large as its model's");
 struct peer_flow {
 	__u32 real;
 	__u32 pad;

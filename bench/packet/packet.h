@@ -5,7 +5,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <netinet/in.h>
 #include <linux/if_ether.h>

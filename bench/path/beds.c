@@ -18,7 +18,7 @@ size_t n_beds;
 bool guest, by_device;
 char bpffs[64], cgroups[128];
 
-_Noreturn void die(const char *what)
+[[noreturn]] void die(const char *what)
 {
 	fprintf(stderr, "bench-path: %s: %s\n", what, strerror(errno));
 	exit(1);

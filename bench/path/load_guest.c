@@ -42,7 +42,7 @@ static void take_all(int ep, int listener)
 }
 
 /* Answers until it is killed. */
-static _Noreturn void serve(int listener)
+[[noreturn]] static void serve(int listener)
 {
 	struct epoll_event ev[AT_ONCE];
 	int ep = epoll_create1(EPOLL_CLOEXEC);

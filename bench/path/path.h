@@ -11,7 +11,6 @@
 #pragma once
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -62,7 +61,7 @@ extern bool by_device;               /* tunnels through the VXLAN device instead
 extern char bpffs[64], cgroups[128]; /* directories of this run */
 
 /* ---- beds.c: every function exits with a message when it fails ---- */
-_Noreturn void die(const char *what);
+[[noreturn]] void die(const char *what);
 void need(bool ok, const char *what);
 void enter(int ns);
 void sh(const char *fmt, ...) MESH_PRINTF(1, 2);

@@ -27,4 +27,4 @@ struct abi_refusal {
 	__u64 first_ns, last_ns; /* CLOCK_MONOTONIC */
 	__u64 entries;           /* without addresses: the entries that were made for this pair, or on the node */
 };
-_Static_assert(sizeof(struct abi_refusal_key) == 56 && sizeof(struct abi_refusal) == 32, "the map's format");
+static_assert(sizeof(struct abi_refusal_key) == 56 && sizeof(struct abi_refusal) == 32, "the map's format");

@@ -35,4 +35,4 @@ struct abi_handshakes {
 	__u64 count;
 	__u64 last_ns; /* CLOCK_MONOTONIC */
 };
-_Static_assert(sizeof(struct abi_handshake_key) == 32 && sizeof(struct abi_handshakes) == 16, "the map's format");
+static_assert(sizeof(struct abi_handshake_key) == 32 && sizeof(struct abi_handshakes) == 16, "the map's format");

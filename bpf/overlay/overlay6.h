@@ -27,7 +27,7 @@ struct nd6 {
 	__u8 option, words; /* length in units of 8 bytes */
 	__u8 mac[ETH_ALEN];
 };
-_Static_assert(sizeof(struct nd6) == 32, "a question with the asker's MAC");
+static_assert(sizeof(struct nd6) == 32, "a question with the asker's MAC");
 
 static __always_inline __be32 *words_of(struct in6_addr *a)
 {

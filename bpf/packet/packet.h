@@ -2,7 +2,6 @@
 /* Role: parses an IPv4 packet and rewrites its IP header, for tc and XDP alike. Every drop goes through drop(). */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <linux/if_ether.h>
 #include <linux/if_packet.h>

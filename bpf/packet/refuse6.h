@@ -11,7 +11,7 @@ struct refusal6 {
 	struct ipv6hdr about;
 	__u8 data[16]; /* the ports, also behind a fragment header */
 };
-_Static_assert(sizeof(struct refusal6) == 64, "no padding");
+static_assert(sizeof(struct refusal6) == 64, "no padding");
 
 /*
  * A device that was to finish the packet's checksum still writes one where TCP or UDP had it. So the error then has a

@@ -4,7 +4,6 @@
  *       answered on the connections that it has accepted. The kernel calls these programs for no packet of an open
  *       connection.
  */
-#include <stdbool.h>
 #include <linux/bpf.h>
 #include <linux/errno.h>
 #include <linux/in.h>

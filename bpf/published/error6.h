@@ -14,7 +14,7 @@ struct error6 {
 	struct ipv6hdr about;
 	__be16 ports[4];
 };
-_Static_assert(sizeof(struct error6) == 96, "two IPv6 headers and two of 8 bytes");
+static_assert(sizeof(struct error6) == 96, "two IPv6 headers and two of 8 bytes");
 
 /*
  * Parses the quoted packet into c as if its receiver had sent it: source and destination swapped. TTL and MAC addresses

@@ -80,7 +80,7 @@ struct too_big_reply {
 	struct iphdr about;
 	__u8 data[8];
 };
-_Static_assert(sizeof(struct too_big_reply) == 36, "two headers and eight bytes");
+static_assert(sizeof(struct too_big_reply) == 36, "two headers and eight bytes");
 
 /* Is the transport checksum unfinished (CHECKSUM_PARTIAL)? */
 static __always_inline bool is_left_to_device(struct __sk_buff *skb, const struct packet *p)

@@ -15,9 +15,9 @@ union flow_word {
 	};
 	__u32 word;
 };
-_Static_assert(offsetof(struct abi_flow, state) % 4 == 0 &&
-                       offsetof(struct abi_flow, flags) == offsetof(struct abi_flow, state) + 1,
-               "state and flags begin a word");
+static_assert(offsetof(struct abi_flow, state) % 4 == 0 &&
+                      offsetof(struct abi_flow, flags) == offsetof(struct abi_flow, state) + 1,
+              "state and flags begin a word");
 
 static __always_inline struct abi_flow *flows_get(const struct abi_flow_key *k)
 {

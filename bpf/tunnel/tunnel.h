@@ -19,7 +19,7 @@ enum {
 	OUTER_VXLAN = OUTER_UDP + sizeof(struct udphdr),
 	OUTER_LEN = OUTER_VXLAN + sizeof(struct vxlan_head), /* the inner frame begins here */
 };
-_Static_assert(OUTER_LEN == 50, "outer headers");
+static_assert(OUTER_LEN == 50, "outer headers");
 
 /* Inner MAC addresses between ingress and task node, see "Wire" in bpf/published/dial.h. */
 enum { MAC_MARK = 0x4c, MAC_HOP = 1, MAC_MASQ = 2 };

@@ -2,8 +2,6 @@
 /* Role: reads restic's standard error, as versions 0.14 to 0.18 write it. Pure. */
 #pragma once
 
-#include <stdbool.h>
-
 enum restic_failure {
 	RESTIC_FAILURE_NONE,
 	RESTIC_FAILURE_OTHER,

@@ -5,7 +5,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Searches the lines from *line to last, both counted from 0, and sets *line to the place. NULL: no known mistake. */

@@ -14,7 +14,7 @@
 struct arena_chunk {
 	struct arena_chunk *next;
 	size_t used, cap;
-	_Alignas(16) uint8_t bytes[];
+	alignas(16) uint8_t bytes[];
 };
 
 void arena_fini(struct arena *a)

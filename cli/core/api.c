@@ -31,7 +31,7 @@ int api_ping(struct cli *c, struct mesh_err *err)
 
 const char *api_prefix(const struct cli *c)
 {
-	static _Thread_local char prefix[16];
+	static thread_local char prefix[16];
 
 	snprintf(prefix, sizeof(prefix), "/v1.%d", c->api_minor);
 	return prefix;

@@ -2,8 +2,6 @@
 /* Role: connects to daemons: unix:///path, tcp://host:port (with $DOCKER_TLS_VERIFY: TLS), ssh://[user@]host. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/core/err.h"
 
 /* Returns a socket for the plain bytes, which the caller owns. */

@@ -9,8 +9,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/core/buf.h"
 #include "base/core/err.h"
 #include "base/net/http.h"

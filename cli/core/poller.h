@@ -18,8 +18,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/os/clock.h"
 
 #define POLLER_PATIENCE_NS (60 * NS_PER_SEC)

@@ -2,7 +2,6 @@
 /* Role: progress lines. A terminal gets them rewritten in place, other outputs get a line for each change. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/core/map.h"

@@ -2,7 +2,6 @@
 /* Role: runs the program tar, which packs and unpacks archives that go to or come from the daemon. */
 #pragma once
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "base/core/buf.h"

@@ -37,7 +37,7 @@
 #define TEXT_(name) #name
 #define TEXT(name) TEXT_(name) /* some names are macros for others */
 static struct {
-#define X(name) __typeof__(&name) name;
+#define X(name) typeof(&name) name;
 	FUNCTIONS(X)
 #undef X
 } w;

@@ -227,7 +227,7 @@ static int learn_rights(struct cli *c, struct dashboard *d, struct mesh_err *err
 	return 0;
 }
 
-static _Noreturn void serve(const struct dashboard *d)
+[[noreturn]] static void serve(const struct dashboard *d)
 {
 	struct poller poller = { .interval_ns = REVIEW_NS };
 	char typed[256];

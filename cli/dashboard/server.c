@@ -26,7 +26,7 @@
 	X(MHD_start_daemon) X(MHD_upgrade_action)
 /* clang-format on */
 static struct {
-#define X(name) __typeof__(&name) name;
+#define X(name) typeof(&name) name;
 	FUNCTIONS(X)
 #undef X
 } m;

@@ -5,8 +5,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/core/err.h"
 #include "base/core/schema.h"
 

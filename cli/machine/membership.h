@@ -6,7 +6,6 @@
 #pragma once
 
 #include <jansson.h>
-#include <stdbool.h>
 
 enum membership {
 	MEMBER_HERE,      /* of this cluster, or of none */

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /* Of one name and service, summed over the nodes; each per second. */
 enum name_figure {

@@ -7,7 +7,6 @@
 #pragma once
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /* Makes {name: spec} from the API's lists. Networks are named as in a plan. */
 json_t *merge_specs(const json_t *services, const json_t *networks);

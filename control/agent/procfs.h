@@ -2,7 +2,6 @@
 /* Role: processes and resource use, as the kernel reports them. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/core/err.h"

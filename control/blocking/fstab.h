@@ -2,8 +2,6 @@
 /* Role: finds file systems that the machine mounts at boot and has not mounted yet. No file server is asked. Any thread. */
 #pragma once
 
-#include <stdbool.h>
-
 #define FSTAB "/etc/fstab"
 
 /* The mount point of such a file system that path is on; inside: or that is below path. NULL: none. The caller frees. */

@@ -6,8 +6,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 /* Is such a file system mounted at, above or below path, as process pid sees it? Only mounts below top count; "": all but "/". */
 bool remote_path(int pid, const char *top, const char *path);
 /* Do symbolic links lead from path, which is absolute and on a local disk, to such a file system? That is not touched. */

@@ -2,8 +2,6 @@
 /* Role: reads NO_PROXY as Docker's engine and other programs in Go do. Pure. */
 #pragma once
 
-#include <stdbool.h>
-
 /*
  * Is the server reached without a proxy? That holds for "localhost", for addresses of the loopback, and for what the list
  * no_proxy (nullable) names: "*", a network ("10.0.0.0/8"), an address, a domain with its subdomains ("example.com"), or

@@ -2,8 +2,6 @@
 /* Role: image names as docker reads them, [domain/]path[:tag][@digest], and platforms. Pure. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/core/err.h"
 
 /* "nginx" -> "docker.io/library/nginx:latest"; MESH_E_INVALID names what is wrong ("invalid reference format"). */

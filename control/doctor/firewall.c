@@ -2,7 +2,6 @@
 #include "control/doctor/firewall.h"
 
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -6,8 +6,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #define MTU_FIRST_TRIES 4
 #define MTU_TRIES 2
 

@@ -146,7 +146,7 @@ struct node_hooks {
 /* The first result of a hook that is not zero. */
 #define NODE_PARTS_FIRST(all, hook, ...)                                                                               \
 	({                                                                                                             \
-		__typeof__((all)->data->hooks->hook(NULL, ##__VA_ARGS__)) first_ = 0;                                  \
+		typeof((all)->data->hooks->hook(NULL, ##__VA_ARGS__)) first_ = 0;                                      \
 		NODE_PARTS_EACH(all, p_, hook)                                                                         \
 			if ((first_ = p_->hooks->hook(p_->self, ##__VA_ARGS__)))                                       \
 				break;                                                                                 \

@@ -44,7 +44,7 @@ struct feature_findings {
 /* The first result of a hook that is not zero. */
 #define FINDERS_FIRST(hook, ...)                                                                                       \
 	({                                                                                                             \
-		__typeof__(features[0]->findings->hook(__VA_ARGS__)) first_ = 0;                                       \
+		typeof(features[0]->findings->hook(__VA_ARGS__)) first_ = 0;                                           \
 		FINDERS_EACH(f_, hook)                                                                                 \
 			if ((first_ = f_->findings->hook(__VA_ARGS__)))                                                \
 				break;                                                                                 \

@@ -9,7 +9,7 @@
 
 #define BACKLOG 64
 
-_Static_assert(HTTPD_PIECE_MAX == RESIDENT_MESSAGE_MAX, "each end has room for the other's messages");
+static_assert(HTTPD_PIECE_MAX == RESIDENT_MESSAGE_MAX, "each end has room for the other's messages");
 
 struct scrape {
 	const struct scrape_ops *ops;

@@ -2,7 +2,6 @@
 /* Role: the stages of a machine's shutdown, and when each is over. Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

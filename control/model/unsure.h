@@ -5,8 +5,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/core/err.h"
 
 /* Fills err with why and the sentence that the change may still take effect. why may be err's own text. Returns code. */

@@ -42,7 +42,7 @@ static gnutls_cipher_hd_t begin(Aes *aes, const uint8_t *nonce, size_t nonce_byt
 
 static int encrypt_record(const wc_CryptoInfo *info)
 {
-	const __auto_type r = &info->cipher.aesgcm_enc;
+	auto const r = &info->cipher.aesgcm_enc;
 	gnutls_cipher_hd_t cipher = begin(r->aes, r->iv, r->ivSz, r->authTagSz);
 	if (!cipher)
 		return CRYPTOCB_UNAVAILABLE;
@@ -56,7 +56,7 @@ static int encrypt_record(const wc_CryptoInfo *info)
 
 static int decrypt_record(const wc_CryptoInfo *info)
 {
-	const __auto_type r = &info->cipher.aesgcm_dec;
+	auto const r = &info->cipher.aesgcm_dec;
 	gnutls_cipher_hd_t cipher = begin(r->aes, r->iv, r->ivSz, r->authTagSz);
 	if (!cipher)
 		return CRYPTOCB_UNAVAILABLE;

@@ -5,8 +5,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #define AES_GCM_DEVICE_ID 2
 
 /* Registers the device at the first call. Returns false if the processor lacks the instructions. Any thread. */

@@ -107,6 +107,6 @@ void ecdsa_to_spki(const uint8_t point[ECDSA_BYTES], uint8_t spki[ECDSA_SPKI_BYT
 {
 	static const char head[] = "\x30\x59\x30\x13\x06\x07\x2a\x86\x48\xce\x3d\x02\x01"
 				   "\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07\x03\x42\x00\x04";
-	_Static_assert(sizeof(head) - 1 + ECDSA_BYTES == ECDSA_SPKI_BYTES, "the point ends the key");
+	static_assert(sizeof(head) - 1 + ECDSA_BYTES == ECDSA_SPKI_BYTES, "the point ends the key");
 	memcpy(mempcpy(spki, head, sizeof(head) - 1), point, ECDSA_BYTES);
 }

@@ -6,7 +6,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <uv.h>
 
 /* Each arg has at most one step in the queue; a second one is ignored. */

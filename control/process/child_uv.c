@@ -34,7 +34,7 @@ struct child {
 	struct buf out, tail, line;
 };
 
-static _Thread_local struct VEC(struct child *) owned;
+static thread_local struct VEC(struct child *) owned;
 
 /* ---- the end ---- */
 

@@ -7,8 +7,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/core/err.h"
 
 /* dir exists. *at is where the filesystem is reached, for the caller to free. */

@@ -41,14 +41,14 @@ static int on_route(const struct nlmsghdr *h, void *arg)
 
 static int list(struct mnl_socket *s, int family, struct ip_addrs *out)
 {
-	_Alignas(struct nlmsghdr) char buf[NFNL_REQUEST_MAX] = { 0 };
+	alignas(struct nlmsghdr) char buf[NFNL_REQUEST_MAX] = { 0 };
 	int rc = rtnl_talk(s, request(buf, RTM_GETROUTE, NLM_F_DUMP, family), on_route, out);
 	return rc == -ENOENT || rc == -EOPNOTSUPP ? 0 : rc; /* there is no such table, or no IPv6 */
 }
 
 static int change(struct mnl_socket *s, const struct ip_addr *ip, bool add)
 {
-	_Alignas(struct nlmsghdr) char buf[NFNL_REQUEST_MAX] = { 0 };
+	alignas(struct nlmsghdr) char buf[NFNL_REQUEST_MAX] = { 0 };
 	size_t bytes = ip_addr_is_v4(ip) ? 4 : 16;
 	struct nlmsghdr *h =
 		request(buf, add ? RTM_NEWROUTE : RTM_DELROUTE, NLM_F_ACK | (add ? NLM_F_CREATE | NLM_F_REPLACE : 0),

@@ -12,7 +12,7 @@
 #include "base/core/mem.h"
 
 struct request {
-	_Alignas(struct nlmsghdr) char buf[512];
+	alignas(struct nlmsghdr) char buf[512];
 	struct nlmsghdr *h;
 	struct nlattr *info, *data;
 };

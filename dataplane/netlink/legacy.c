@@ -21,11 +21,11 @@
 #define LOCK "/run/xtables.lock"
 
 /* The protocols differ in their entries alone. The numbers of the socket options are the same, too. */
-_Static_assert(sizeof(struct ipt_getinfo) == sizeof(struct ip6t_getinfo) &&
-                       sizeof(struct ipt_get_entries) == sizeof(struct ip6t_get_entries) &&
-                       sizeof(struct ipt_replace) == sizeof(struct ip6t_replace) && LEGACY_HOOKS == NF_INET_NUMHOOKS &&
-                       IPT_BASE_CTL == IP6T_BASE_CTL && IPT_INV_VIA_OUT == IP6T_INV_VIA_OUT,
-               "one form of requests");
+static_assert(sizeof(struct ipt_getinfo) == sizeof(struct ip6t_getinfo) &&
+                      sizeof(struct ipt_get_entries) == sizeof(struct ip6t_get_entries) &&
+                      sizeof(struct ipt_replace) == sizeof(struct ip6t_replace) && LEGACY_HOOKS == NF_INET_NUMHOOKS &&
+                      IPT_BASE_CTL == IP6T_BASE_CTL && IPT_INV_VIA_OUT == IP6T_INV_VIA_OUT,
+              "one form of requests");
 static const struct layout {
 	size_t size, head; /* of an entry without matches; of its addresses and devices */
 	size_t out, out_mask, inverted, target_at, next_at;

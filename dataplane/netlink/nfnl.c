@@ -20,7 +20,7 @@ struct nfnl {
 	char *buf;
 };
 /* So one decoder reads both. */
-_Static_assert(sizeof(struct nfgenmsg) == sizeof(struct genlmsghdr), "headers of the same size");
+static_assert(sizeof(struct nfgenmsg) == sizeof(struct genlmsghdr), "headers of the same size");
 
 static int open_bus(int bus, const char *what, struct nfnl **out, struct mesh_err *err)
 {

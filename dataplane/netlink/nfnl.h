@@ -9,7 +9,6 @@
 
 #include <libmnl/libmnl.h>
 #include <linux/netlink.h>
-#include <stdbool.h>
 #include <string.h>
 
 #include "base/core/err.h"

@@ -2,8 +2,6 @@
 /* Role: asks which work a link's card takes over, or takes it back. It blocks for a few calls of the kernel. */
 #pragma once
 
-#include <stdbool.h>
-
 /* Is the feature that "ethtool -k" shows under this name on? False also for a link that is gone. */
 bool link_has_offload(unsigned ifindex, const char *feature);
 /* Is it off only because nobody has asked for it? False if "ethtool -k" shows "fixed" or "requested on". */

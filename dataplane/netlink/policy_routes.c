@@ -50,7 +50,7 @@ static void put_address(struct nlmsghdr *h, uint16_t type, const struct ip_addr 
 
 static int change_rule(struct mnl_socket *s, int type, const struct policy_rule *r)
 {
-	_Alignas(struct nlmsghdr) char buf[NFNL_REQUEST_MAX] = { 0 };
+	alignas(struct nlmsghdr) char buf[NFNL_REQUEST_MAX] = { 0 };
 	struct rtmsg head = { .rtm_src_len = bits_of(&r->from), .rtm_type = FR_ACT_TO_TBL };
 	if (bits_of(&r->to))
 		head.rtm_dst_len = bits_of(&r->to) - 16;
@@ -89,7 +89,7 @@ static int change_route(struct mnl_socket *s, const struct policy_route *r, cons
 		                         [POLICY_THROW] = RTN_THROW,
 		                         [POLICY_DROP] = RTN_BLACKHOLE,
 		                         [POLICY_KEEP] = RTN_UNSPEC };
-	_Alignas(struct nlmsghdr) char buf[NFNL_REQUEST_MAX] = { 0 };
+	alignas(struct nlmsghdr) char buf[NFNL_REQUEST_MAX] = { 0 };
 	struct rtmsg head = { .rtm_dst_len = bits_of(&r->dst), .rtm_protocol = PROTOCOL, .rtm_type = types[r->action] };
 	int flags = NLM_F_ACK | (t ? NLM_F_CREATE | NLM_F_REPLACE : 0);
 	struct nlmsghdr *h = request(buf, t ? RTM_NEWROUTE : RTM_DELROUTE, flags, r->six, head);
@@ -168,7 +168,7 @@ int policy_take_route(const struct nlmsghdr *h, void *arg)
 
 static int read_table(struct mnl_socket *s, const struct policy_rule *r, struct policy_routes *out)
 {
-	_Alignas(struct nlmsghdr) char buf[NFNL_REQUEST_MAX] = { 0 };
+	alignas(struct nlmsghdr) char buf[NFNL_REQUEST_MAX] = { 0 };
 	struct nlmsghdr *h = request(buf, RTM_GETROUTE, NLM_F_DUMP, r->six, (struct rtmsg){ .rtm_protocol = PROTOCOL });
 	mnl_attr_put_u32(h, RTA_TABLE, r->table);
 	int rc = rtnl_talk(s, h, policy_take_route, out);
@@ -177,7 +177,7 @@ static int read_table(struct mnl_socket *s, const struct policy_rule *r, struct 
 
 static int read_all(struct mnl_socket *s, struct policy_routes *out)
 {
-	_Alignas(struct nlmsghdr) char buf[NFNL_REQUEST_MAX] = { 0 };
+	alignas(struct nlmsghdr) char buf[NFNL_REQUEST_MAX] = { 0 };
 	struct nlmsghdr *h = request(buf, RTM_GETRULE, NLM_F_DUMP, false, (struct rtmsg){ 0 });
 	((struct rtmsg *)mnl_nlmsg_get_payload(h))->rtm_family = AF_UNSPEC;
 	int rc = rtnl_talk(s, h, policy_take_rule, out);

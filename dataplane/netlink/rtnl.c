@@ -31,7 +31,7 @@ struct nlmsghdr *rtnl_request(struct rtnl_request *room, int type, int flags, co
 
 int rtnl_talk(struct mnl_socket *s, const struct nlmsghdr *h, mnl_cb_t fn, void *arg)
 {
-	_Alignas(struct nlmsghdr) char in[8192];
+	alignas(struct nlmsghdr) char in[8192];
 	int rc = mnl_socket_sendto(s, h, h->nlmsg_len) < 0 ? MNL_CB_ERROR : MNL_CB_OK;
 	while (rc == MNL_CB_OK) {
 		ssize_t n = mnl_socket_recvfrom(s, in, sizeof(in));

@@ -14,7 +14,7 @@ struct mnl_socket *rtnl_open(void);
 void rtnl_close(struct mnl_socket *s); /* NULL is fine */
 
 struct rtnl_request {
-	_Alignas(struct nlmsghdr) char bytes[512];
+	alignas(struct nlmsghdr) char bytes[512];
 };
 /* Begins a request in room, with its family's header of n bytes. It asks for an acknowledgement. */
 struct nlmsghdr *rtnl_request(struct rtnl_request *room, int type, int flags, const void *head, size_t n);

@@ -58,7 +58,7 @@ static void push(struct sd_socks *out, uint8_t protocol, const struct nlmsghdr *
 		             .queued = m->idiag_rqueue,
 		             .retransmits = m->idiag_retrans,
 		             .family = m->idiag_family };
-	_Static_assert(sizeof(s.id) == sizeof(m->id), "sockid");
+	static_assert(sizeof(s.id) == sizeof(m->id), "sockid");
 	memcpy(s.id, &m->id, sizeof(s.id));
 	ip_from(&s.local, m->idiag_family, m->id.idiag_src);
 	ip_from(&s.peer, m->idiag_family, m->id.idiag_dst);
@@ -91,7 +91,7 @@ static void push(struct sd_socks *out, uint8_t protocol, const struct nlmsghdr *
 	vec_push(out, s);
 }
 
-static __thread uint32_t seq; /* of requests; an answer to an older one is the rest of what timed out */
+static thread_local uint32_t seq; /* of requests; an answer to an older one is the rest of what timed out */
 
 int sd_destroy(int fd, const struct sd_sock *s)
 {

@@ -7,8 +7,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/net/ip_addr.h"
 
 /* Sets used[i] if there is a device ethI. */

@@ -14,7 +14,7 @@
 #include "base/net/underlay.h"
 #include "dataplane/netlink/nfnl.h"
 
-_Static_assert(WG_KEY == WG_KEY_LEN, "as the kernel's");
+static_assert(WG_KEY == WG_KEY_LEN, "as the kernel's");
 
 typedef char request[NFNL_REQUEST_MAX] __attribute__((aligned(NLMSG_ALIGNTO)));
 

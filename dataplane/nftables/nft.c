@@ -10,7 +10,7 @@
 #include "dataplane/nftables/compile.h"
 #include "dataplane/nftables/sources.h"
 
-_Static_assert(ABI_STACK_MARK == DP_FORWARD_MARK, "rules of others accept it");
+static_assert(ABI_STACK_MARK == DP_FORWARD_MARK, "rules of others accept it");
 
 struct nft {
 	char *mark;

@@ -7,8 +7,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/os/clock.h"
 
 #define LIVENESS_ROUND_NS (100 * NS_PER_MS) /* between probes */

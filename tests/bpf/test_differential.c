@@ -88,7 +88,7 @@ struct arrival {
 	bool overlay;
 	int hops, chances; /* tunnels it passed, and second chances it got */
 	size_t n;
-	_Alignas(8) uint8_t mem[2 + 512];
+	alignas(8) uint8_t mem[2 + 512];
 };
 
 static uint64_t drops_at(const struct node *n, uint64_t out[DROP_MAX])
@@ -110,7 +110,7 @@ static int run(int at, enum ebpf_prog prog, unsigned dev, uint32_t vni, int from
 {
 	struct __sk_buff skb = { .ifindex = dev, .mark = vni };
 	uint64_t before[DROP_MAX], after[DROP_MAX], sum = drops_at(&nodes[at], before);
-	_Alignas(8) uint8_t out[2 + 512];
+	alignas(8) uint8_t out[2 + 512];
 	struct in_addr sender;
 
 	if (from >= 0 && inet_pton(AF_INET, nodes[from].addr, &sender) == 1)

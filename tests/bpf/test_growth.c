@@ -64,7 +64,7 @@ static uint32_t size_for_programs(unsigned t)
 
 static void send_from(uint32_t client)
 {
-	_Alignas(8) uint8_t in[2 + 256], out[512];
+	alignas(8) uint8_t in[2 + 256], out[512];
 	struct pk p = { C(8081), .proto = UDP };
 	struct row r = { .dev = UP0 };
 	size_t n = build(&p, in + 2), out_len;
@@ -228,7 +228,7 @@ static void a_flood_evicts_nothing_of_another_service(void **state)
 
 static void pass_frame(const struct pk *p, enum ebpf_prog prog, enum dev dev, size_t at, uint32_t client)
 {
-	_Alignas(8) uint8_t in[2 + 256], out[512];
+	alignas(8) uint8_t in[2 + 256], out[512];
 	size_t n = build(p, in + 2), out_len;
 	uint32_t address = htonl(FIRST_CLIENT + client);
 

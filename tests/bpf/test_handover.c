@@ -295,7 +295,7 @@ static void every_phase_finds_who_knows(void **state)
 		assert_int_equal(bpf_map_update_elem(e->before_fd, &p, &old->prog_fd[p], BPF_ANY), 0);
 	e->runtime->phase = PHASE_BEFORE;
 	/* The old programs have counted this. */
-	_Alignas(8) uint8_t in_mem[2 + 256], out[2 + 512];
+	alignas(8) uint8_t in_mem[2 + 256], out[2 + 512];
 	size_t len, n = build(&begin.in, in_mem + 2);
 	assert_int_equal(test_run(&begin, in_mem + 2, n, out + 2, &len), TC_ACT_REDIRECT);
 	check_frame(&begin.out, out + 2, len);
@@ -456,7 +456,7 @@ static void count_entry(void *n, const void *key, const void *value)
 /* The entries of a pinned table, after one was added if add is set. 0: the map is no table. */
 static size_t entries_of(const char *dir, const char *name, bool add)
 {
-	_Alignas(8) uint32_t key[32] = { 32, 0xeeeeeeee }; /* 32: a length of a prefix */
+	alignas(8) uint32_t key[32] = { 32, 0xeeeeeeee }; /* 32: a length of a prefix */
 	struct lmap m;
 	size_t n = 0;
 

@@ -56,7 +56,7 @@ static void cut_short(void **state)
 	for (size_t k = 0; k < ARRAY_SIZE(kinds); k++)
 		for (size_t p = 0; p < ARRAY_SIZE(progs); p++)
 			for (size_t cut = ETH_HLEN + 20; cut < 62; cut++) {
-				_Alignas(8) uint8_t in_mem[2 + 256], out[512];
+				alignas(8) uint8_t in_mem[2 + 256], out[512];
 				uint8_t *f = in_mem + 2;
 				size_t n;
 				(void)build(&kinds[k], f);

@@ -57,7 +57,7 @@ static void decode(uint8_t which, int fd)
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
-	_Alignas(8) static uint8_t msg[16384];
+	alignas(8) static uint8_t msg[16384];
 	int fds[2];
 
 	if (!n || n > sizeof(msg))

@@ -684,7 +684,7 @@ struct raft *__real_raft_new(const struct raft_config *c, const struct raft_save
 struct raft *__wrap_raft_new(const struct raft_config *c, const struct raft_saved *saved);
 void __real_raft_free(struct raft *r);
 void __wrap_raft_free(struct raft *r);
-__attribute__((noreturn)) void __wrap__exit(int code);
+[[noreturn]] void __wrap__exit(int code);
 
 static int apply_seen(void *arg, uint64_t index, const void *p, size_t n, struct mesh_err *err)
 {

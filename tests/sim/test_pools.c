@@ -4,7 +4,7 @@
 #include "control/model/labels/pod.h"
 #include "tests/sim/provider.h"
 
-#define STORY(name) static void name(void **state __attribute__((unused)))
+#define STORY(name) static void name(void **)
 #define SERVER(i) (&cloud.servers.data[i])
 #define IN_POOL "node.labels.mesh.machine.pool==p"
 

@@ -117,7 +117,7 @@ int sandbox_run(const struct sandbox *s, int (*fn)(const void *arg), const void 
 
 const char *sandbox_hint(const char *errors)
 {
-	_Static_assert(SANDBOX_USER == 65532, "the text names the user");
+	static_assert(SANDBOX_USER == 65532, "the text names the user");
 	static const char unreached[] = "Failed to connect|unable to connect|connect to host|Could not resolve|"
 					"unable to look up|dial tcp";
 

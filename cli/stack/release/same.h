@@ -3,7 +3,6 @@
 #pragma once
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /* Sets the numbers of tasks that a service's spec leaves out, as daemons do. */
 void stack_fill_counts(json_t *spec);

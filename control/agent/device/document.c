@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/device/document.h"
 
-#include <stdbool.h>
 #include <yaml.h>
 
 #include "base/core/mem.h"

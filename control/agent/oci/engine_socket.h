@@ -6,8 +6,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 enum engine_socket_mode {
 	ENGINE_SOCKET_AUTO, /* as TASKS, and the host's path becomes a link to own; neither if another engine is there */
 	ENGINE_SOCKET_TASKS, /* ignore the host's path; tasks that mount it get own */

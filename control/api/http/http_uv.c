@@ -35,7 +35,7 @@ struct client_addr {
 	sa_family_t family; /* FAMILY_CLIENT */
 	struct api_client who;
 };
-_Static_assert(sizeof(struct client_addr) <= sizeof(struct sockaddr_storage), "the library's limit");
+static_assert(sizeof(struct client_addr) <= sizeof(struct sockaddr_storage), "the library's limit");
 
 static const struct api_client *client_of(struct MHD_Connection *conn)
 {

@@ -2,8 +2,6 @@
 /* Role: the API's HTTP server as the daemon sees it: its socket, connections from elsewhere, its end. */
 #pragma once
 
-#include <stdbool.h>
-
 struct api;
 
 struct api_socket {

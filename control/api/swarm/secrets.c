@@ -31,11 +31,11 @@ static const struct schema *spec_schema(enum store_kind k)
 }
 
 /* Code below reads a config as a secret: both specs begin with name, labels, data. */
-_Static_assert(offsetof(struct md_secret_spec, name) == offsetof(struct md_config_spec, name) &&
-                       offsetof(struct md_secret_spec, labels) == offsetof(struct md_config_spec, labels) &&
-                       offsetof(struct md_secret_spec, data) == offsetof(struct md_config_spec, data) &&
-                       offsetof(struct md_secret, spec) == offsetof(struct md_config, spec),
-               "a config is seen as a secret below");
+static_assert(offsetof(struct md_secret_spec, name) == offsetof(struct md_config_spec, name) &&
+                      offsetof(struct md_secret_spec, labels) == offsetof(struct md_config_spec, labels) &&
+                      offsetof(struct md_secret_spec, data) == offsetof(struct md_config_spec, data) &&
+                      offsetof(struct md_secret, spec) == offsetof(struct md_config, spec),
+              "a config is seen as a secret below");
 
 /* The facts that filters are compared with. */
 struct facts {

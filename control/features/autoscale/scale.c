@@ -50,7 +50,7 @@ void scale_follow(struct md_service *s, int64_t now)
 		scale_set(s->scale, n, now, why);
 }
 
-_Static_assert((int)MD_WAKE_SYN + 1 == DP_WAKE_SYN && (int)MD_WAKE_LOOKUP + 1 == DP_WAKE_LOOKUP, "same order");
+static_assert((int)MD_WAKE_SYN + 1 == DP_WAKE_SYN && (int)MD_WAKE_LOOKUP + 1 == DP_WAKE_LOOKUP, "same order");
 
 enum dp_wake scale_wake(const struct md_service *svc)
 {

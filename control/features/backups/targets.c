@@ -14,11 +14,11 @@
 #include <stdlib.h>
 
 static const char *const action_texts[] = { "none", "keep", "fill", "replace" };
-_Static_assert(ARRAY_SIZE(action_texts) == TARGET_ACTION_MAX, "one text an action");
+static_assert(ARRAY_SIZE(action_texts) == TARGET_ACTION_MAX, "one text an action");
 static const struct sch_enum action_names = { action_texts, ARRAY_SIZE(action_texts) };
 
 static const char *const other_texts[] = { "", "keep", "replace" };
-_Static_assert(ARRAY_SIZE(other_texts) == OTHER_DATA_MAX, "one text a choice");
+static_assert(ARRAY_SIZE(other_texts) == OTHER_DATA_MAX, "one text a choice");
 static const struct sch_enum other_names = { other_texts, ARRAY_SIZE(other_texts) };
 
 #define T target

@@ -12,7 +12,7 @@
 #include "control/features/bench/explain.h"
 
 #define DEADLINE_MS 28000
-_Static_assert(DEADLINE_MS < BENCH_LIFE_S * 1000, "the manager gives up before mesh-bench does");
+static_assert(DEADLINE_MS < BENCH_LIFE_S * 1000, "the manager gives up before mesh-bench does");
 
 struct end {
 	struct run *run;

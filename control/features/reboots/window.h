@@ -2,7 +2,6 @@
 /* Role: the times at which the leader reboots machines by itself: "sat,sun 02:00-05:00 Europe/Berlin". Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/core/err.h"

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <limits.h>
-#include <stdbool.h>
 
 struct devices_cgroup {
 	char path[PATH_MAX];

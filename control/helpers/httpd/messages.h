@@ -27,7 +27,7 @@ struct metrics_question {
 	enum metrics_kind kind;
 	uint16_t port; /* of METRICS_HEALTH; 0: the node */
 };
-_Static_assert(sizeof(struct metrics_question) == 4, "it has no padding");
+static_assert(sizeof(struct metrics_question) == 4, "it has no padding");
 
 #define WEBHOOKS_PROGRAM "mesh-webhooks"
 #define WEBHOOK_BODY_MAX (16u << 20)
@@ -38,4 +38,4 @@ struct webhook_question {
 	char stack[64];
 	char github[72], gitea[72], gitlab[72]; /* struct push_proof */
 };
-_Static_assert(sizeof(struct webhook_question) == 284, "it has no padding");
+static_assert(sizeof(struct webhook_question) == 284, "it has no padding");

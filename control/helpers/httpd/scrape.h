@@ -2,7 +2,6 @@
 /* Role: parses the requests that come to --metrics-addr. Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum scrape_what { SCRAPE_BAD, SCRAPE_UNKNOWN, SCRAPE_METRICS, SCRAPE_HEALTH, SCRAPE_PORT };

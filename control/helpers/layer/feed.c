@@ -5,7 +5,6 @@
 #include <fcntl.h>
 #include <nettle/sha2.h>
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -298,7 +297,7 @@ static void *hash_all(void *arg)
 
 /* ---- start ------------------------------------------------------------------------------------ */
 
-static _Noreturn void become_tool(const char *name)
+[[noreturn]] static void become_tool(const char *name)
 {
 	confine(&(struct confine){ .name = name,
 	                           .user = CONFINE_FILES,

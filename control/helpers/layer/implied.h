@@ -5,8 +5,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 /* layer: its directory. Call it before chroot. */
 int implied_open(const char *layer);
 /* For put_rules.directory. */

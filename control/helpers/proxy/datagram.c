@@ -52,7 +52,7 @@ static void touch(const struct proxy *p, struct flow *f)
 static void on_answer(struct proxy *p, struct proxy_watch *w, uint32_t events)
 {
 	struct flow *f = (struct flow *)w;
-	_Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct in6_pktinfo))] = { 0 };
+	alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct in6_pktinfo))] = { 0 };
 	const struct in6_pktinfo from = { .ipi6_addr = f->ends.dialled };
 	struct sockaddr_in6 to = { .sin6_family = AF_INET6, .sin6_addr = f->ends.client };
 	struct sockaddr_in program = { 0 };
@@ -115,7 +115,7 @@ static struct flow *flow_of(const struct proxy *p, const struct ends *ends)
 
 void datagram_receive(struct proxy *p, struct proxy_watch *w, uint32_t events)
 {
-	_Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct sockaddr_in6))];
+	alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct sockaddr_in6))];
 	struct sockaddr_in6 client, dialled;
 	struct iovec part = { payload, sizeof(payload) };
 	struct msghdr m = { &client, sizeof(client), &part, 1, control, sizeof(control) };

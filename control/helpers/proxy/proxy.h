@@ -8,7 +8,6 @@
 #pragma once
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Takes the descriptors of dataplane/state/proxy_fds.h. Returns the exit status once a child serves. */

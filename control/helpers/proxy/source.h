@@ -3,7 +3,6 @@
 #pragma once
 
 #include <netinet/in.h>
-#include <stdbool.h>
 
 /* Is the client a task on the network of the dialled address? The node lets no other client have that prefix. */
 bool source_is_task(const struct in6_addr *client, const struct in6_addr *dialled);

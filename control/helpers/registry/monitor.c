@@ -62,7 +62,7 @@ static int answer(const struct request *r, int *fd, struct mesh_err *err)
 	}
 }
 
-static _Noreturn void serve(pid_t child)
+[[noreturn]] static void serve(pid_t child)
 {
 	struct request r;
 	ssize_t n;

@@ -31,7 +31,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <string.h>
 
 #define REGISTRY_READY "ready"

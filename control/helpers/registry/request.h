@@ -2,7 +2,6 @@
 /* Role: what the confined process of mesh-registry may ask of its monitor (monitor.h). Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 
@@ -30,7 +29,7 @@ struct request {
 	uint32_t kind;
 	char hex[68];
 };
-_Static_assert(sizeof(struct request) == 80, "a request has no padding");
+static_assert(sizeof(struct request) == 80, "a request has no padding");
 
 static inline bool request_is_valid(const struct request *r)
 {

@@ -139,7 +139,7 @@ void transport_confine(void)
 
 const char *transport_hint(CURLcode code)
 {
-	_Static_assert(CONFINE_REGISTRY == 65524, "the text names the user");
+	static_assert(CONFINE_REGISTRY == 65524, "the text names the user");
 	bool unreached = code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ||
 	                 code == CURLE_COULDNT_RESOLVE_PROXY || code == CURLE_OPERATION_TIMEDOUT;
 	if (!unreached || !left_out || getuid() != CONFINE_REGISTRY)

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <curl/curl.h>
-#include <stdbool.h>
 
 #include "base/core/buf.h"
 

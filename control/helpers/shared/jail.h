@@ -7,7 +7,6 @@
 #pragma once
 
 #include <linux/capability.h>
-#include <stdbool.h>
 
 #include "base/os/confine.h"
 

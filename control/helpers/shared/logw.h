@@ -2,7 +2,6 @@
 /* Role: writes a log, and rotates its files. It blocks on them, and allocates nothing. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #include "control/helpers/shared/subpath.h"
 
 #include <limits.h>
-#include <stdbool.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 

@@ -120,7 +120,7 @@ static void keep_only(const int fds[FDS_END - CHANNEL_FD])
 	closefrom(FDS_END);
 }
 
-static _Noreturn void serve(void)
+[[noreturn]] static void serve(void)
 {
 	prctl(PR_SET_NAME, "mesh-monitor");
 	for (struct request r; channel_receive(CHANNEL_FD, &r, sizeof(r), NULL) == sizeof(r);) {

@@ -100,7 +100,7 @@ static void write_exit(const char *text)
 	monitor_ask(MONITOR_WRITE_EXIT, 0, line);
 }
 
-static _Noreturn void give_up(const char *text)
+[[noreturn]] static void give_up(const char *text)
 {
 	g.exit_code = -1;
 	g.end_ns = clock_wall_ns();

@@ -93,7 +93,7 @@ static int merge_into_folder(const char *folder, const uint8_t *p, size_t n, cha
 	return merge_files(from, to, why, TAR_WHY);
 }
 
-static _Noreturn void child(work_fn work, const char *folder, const uint8_t *p, size_t n, int out)
+[[noreturn]] static void child(work_fn work, const char *folder, const uint8_t *p, size_t n, int out)
 {
 	char why[TAR_WHY] = "";
 	if (dup2(out, WHY_FD) < 0)

@@ -35,7 +35,7 @@ static struct {
 static char path[PATH_MAX]; /* of the file that is being written */
 static struct tar_entry entry;
 
-static _Noreturn void give_up(const char *what)
+[[noreturn]] static void give_up(const char *what)
 {
 	fprintf(stderr, "%s: %s\n", what, strerror(errno));
 	_exit(1);

@@ -122,7 +122,7 @@ static bool read_blocks(const struct tar_header *h)
 		struct gnu_extent extents[21];
 		char more, pad[7];
 	} next = { .more = h->gnu.more };
-	_Static_assert(sizeof(next) == TAR_BLOCK, "the map goes on in whole blocks");
+	static_assert(sizeof(next) == TAR_BLOCK, "the map goes on in whole blocks");
 	sparse_reset();
 	if (memcmp(h->magic, "ustar ", 6) || !tar_number(h->gnu.real_size, sizeof(h->gnu.real_size), &map.size) ||
 	    !add_fields(h->gnu.extents, 4))

@@ -131,7 +131,7 @@ static bool fill_network(const struct store *s, const struct world_ref *ref, voi
 	return true;
 }
 
-_Static_assert((int)MD_LOCAL_PREFER == DP_LOCAL_PREFER && (int)MD_LOCAL_REQUIRE == DP_LOCAL_REQUIRE, "same order");
+static_assert((int)MD_LOCAL_PREFER == DP_LOCAL_PREFER && (int)MD_LOCAL_REQUIRE == DP_LOCAL_REQUIRE, "same order");
 
 bool world_any_network(const struct store *s, const struct md_service *svc, bool (*is)(const struct md_network_spec *n))
 {

@@ -378,7 +378,7 @@ const struct option_row option_rows[] = {
 	  TEXT(metrics_addr) },
 	{ "shim", "PATH", NULL, "the task shim (default: beside meshd, or its libexec directory)", TEXT(shim) },
 };
-_Static_assert(ARRAY_SIZE(option_rows) == OPTION_ROWS, "OPTION_ROWS counts them");
+static_assert(ARRAY_SIZE(option_rows) == OPTION_ROWS, "OPTION_ROWS counts them");
 
 /* Who says what an option is: the first source that names it, alone. */
 enum source { NOBODY, ARGUMENTS, ENVIRONMENT, CONFIG };

@@ -2,7 +2,6 @@
 /* Role: this machine's addresses and links. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/core/err.h"

@@ -5,7 +5,7 @@
 #include "control/model/objects/node.h"
 
 static const char *const state_texts[] = { "checking", "active", "refused" };
-_Static_assert(ARRAY_SIZE(state_texts) == MD_ADDRESS_STATE_MAX, "one text a state");
+static_assert(ARRAY_SIZE(state_texts) == MD_ADDRESS_STATE_MAX, "one text a state");
 const struct sch_enum md_address_state_names = { state_texts, ARRAY_SIZE(state_texts) };
 
 #define T md_address

@@ -6,7 +6,7 @@
 
 static const char *const state_texts[] = { "creating", "joining", "ready",  "draining", "stopping",
 	                                   "removing", "down",    "failed", "unknown" };
-_Static_assert(ARRAY_SIZE(state_texts) == MD_MACHINE_STATE_MAX, "one text a state");
+static_assert(ARRAY_SIZE(state_texts) == MD_MACHINE_STATE_MAX, "one text a state");
 const struct sch_enum md_machine_state_names = { state_texts, ARRAY_SIZE(state_texts) };
 static const char *const removal_texts[MD_REMOVAL_MAX] = { "", "requested", "forced" };
 static const struct sch_enum removal_names = { removal_texts, ARRAY_SIZE(removal_texts) };

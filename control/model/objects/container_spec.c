@@ -4,7 +4,7 @@
 #include "base/core/mem.h"
 
 MD_NAMES(md_mount_type_names, "", "bind", "volume", "tmpfs", "npipe", "cluster", "image");
-_Static_assert(ARRAY_SIZE(md_mount_type_names_text) == MD_MOUNT_TYPE_MAX, "one text a mount type");
+static_assert(ARRAY_SIZE(md_mount_type_names_text) == MD_MOUNT_TYPE_MAX, "one text a mount type");
 
 #define T md_bind_options
 static SCHEMA(SF(1, STR, "Propagation", propagation, 0),

@@ -7,7 +7,7 @@ MD_NAMES(md_failure_action_names, "", "pause", "continue", "rollback");
 MD_NAMES(md_update_order_names, "", "stop-first", "start-first");
 MD_NAMES(md_update_state_names, "", "updating", "paused", "completed", "rollback_started", "rollback_paused",
          "rollback_completed");
-_Static_assert(ARRAY_SIZE(md_update_state_names_text) == MD_UPDATE_STATE_MAX, "one text an update state");
+static_assert(ARRAY_SIZE(md_update_state_names_text) == MD_UPDATE_STATE_MAX, "one text an update state");
 
 #define T md_replicated
 static SCHEMA(SF(1, OPT_U64, "Replicas", replicas, 0));

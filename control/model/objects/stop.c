@@ -5,11 +5,11 @@
 
 MD_NAMES(md_stop_cause_names, "update", "restart", "scale-in", "drain", "rebalance", "move", "reboot", "shutdown",
          "spare", "lost", "power-off", "misplaced", "removed", "sleep", "job");
-_Static_assert(ARRAY_SIZE(md_stop_cause_names_text) == MD_STOP_CAUSE_MAX, "one text a cause");
+static_assert(ARRAY_SIZE(md_stop_cause_names_text) == MD_STOP_CAUSE_MAX, "one text a cause");
 
 static const char *const reasons[] = { "",      "stopping", "mate",   "successor", "first", "member",
 	                               "start", "pace",     "update", "ready",     "last" };
-_Static_assert(ARRAY_SIZE(reasons) == MD_WAIT_REASON_MAX, "one text a reason");
+static_assert(ARRAY_SIZE(reasons) == MD_WAIT_REASON_MAX, "one text a reason");
 static const struct sch_enum reason_names = { reasons, ARRAY_SIZE(reasons) };
 
 #define T md_stop_wait

@@ -7,7 +7,7 @@
 
 MD_NAMES(md_task_state_names, "new", "allocated", "pending", "assigned", "accepted", "preparing", "ready", "starting",
          "running", "complete", "shutdown", "failed", "rejected", "remove", "orphaned");
-_Static_assert(ARRAY_SIZE(md_task_state_names_text) == MD_TASK_STATE_MAX, "one text a task state");
+static_assert(ARRAY_SIZE(md_task_state_names_text) == MD_TASK_STATE_MAX, "one text a task state");
 MD_NAMES(md_traffic_names, "", "starting", "serving");
 
 static const char *const checks[] = { "", "failed", "keeps failing" };

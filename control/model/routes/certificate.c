@@ -4,7 +4,7 @@
 #include "base/core/mem.h"
 
 static const char *const source_texts[] = { "cluster", "acme", "secret" };
-_Static_assert(ARRAY_SIZE(source_texts) == MD_CERT_SOURCE_MAX, "one text a source");
+static_assert(ARRAY_SIZE(source_texts) == MD_CERT_SOURCE_MAX, "one text a source");
 const struct sch_enum md_cert_source_names = { source_texts, ARRAY_SIZE(source_texts) };
 
 #define T md_certificate

@@ -6,7 +6,7 @@
 #include "control/model/stacks/release.h"
 
 static const char *const state_texts[] = { "pending", "deploying", "deployed", "failed", "suspended" };
-_Static_assert(ARRAY_SIZE(state_texts) == MD_FOLLOW_STATE_MAX, "one text a state");
+static_assert(ARRAY_SIZE(state_texts) == MD_FOLLOW_STATE_MAX, "one text a state");
 const struct sch_enum md_follow_state_names = { state_texts, ARRAY_SIZE(state_texts) };
 
 #define T md_repository

@@ -6,7 +6,7 @@
 static const char *const state_texts[] = {
 	"copying", "paused", "stopping", "finishing", "starting", "done", "cancelled"
 };
-_Static_assert(ARRAY_SIZE(state_texts) == MD_MOVE_STATE_MAX, "one text a state");
+static_assert(ARRAY_SIZE(state_texts) == MD_MOVE_STATE_MAX, "one text a state");
 const struct sch_enum md_move_state_names = { state_texts, ARRAY_SIZE(state_texts) };
 
 #define T md_move

@@ -4,7 +4,7 @@
 #include "base/core/mem.h"
 
 static const char *const arrivals[] = { "waits", "restored", "kept", "given up" };
-_Static_assert(ARRAY_SIZE(arrivals) == MD_ARRIVAL_MAX, "one text a state");
+static_assert(ARRAY_SIZE(arrivals) == MD_ARRIVAL_MAX, "one text a state");
 static const struct sch_enum arrival_names = { arrivals, ARRAY_SIZE(arrivals) };
 
 #define T md_restored

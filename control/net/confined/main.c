@@ -16,7 +16,7 @@ static const struct confine confinement = { .name = FORK_SERVER_NAME,
 	                                    .forks = true,
 	                                    .calls = CONFINE_EPOLL "eventfd2 pipe2 shutdown open openat" };
 
-static _Noreturn void serve(void)
+[[noreturn]] static void serve(void)
 {
 	int fds[CHANNEL_FDS_MAX];
 	char request;

@@ -8,4 +8,4 @@
 /* Each program that has connections calls this first. It does not return if the program was started as mesh-tls. */
 void tls_process_enter(void);
 /* Serves one connection, in a copy whose channel is CHANNEL_FD. */
-_Noreturn void tls_process_run(int outside_fd, int inside_fd);
+[[noreturn]] void tls_process_run(int outside_fd, int inside_fd);

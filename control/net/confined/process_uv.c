@@ -21,7 +21,7 @@
 static int outside;            /* This is the TCP socket. */
 static struct bytes peer_cert; /* It is empty until the other end has sent a certificate. */
 
-static _Noreturn void exit_with(const struct mesh_err *why)
+[[noreturn]] static void exit_with(const struct mesh_err *why)
 {
 	struct buf body = { 0 };
 	net_error_encode(&body, why);
@@ -30,7 +30,7 @@ static _Noreturn void exit_with(const struct mesh_err *why)
 }
 
 /* code is a negative errno, or 0 or UV_EOF if the other end has closed the connection. */
-static _Noreturn void exit_disconnected(int code)
+[[noreturn]] static void exit_disconnected(int code)
 {
 	struct mesh_err why = { MESH_E_CLOSED, "the other end closed the connection" };
 	if (code && code != UV_EOF)
@@ -39,7 +39,7 @@ static _Noreturn void exit_disconnected(int code)
 }
 
 /* code is a negative errno, or UV_EOF. */
-static _Noreturn void exit_in_handshake(int code)
+[[noreturn]] static void exit_in_handshake(int code)
 {
 	if (code != UV_EOF)
 		exit_disconnected(code);
@@ -250,7 +250,7 @@ static void on_relay_end(void *arg, int code)
 	exit_disconnected(code);
 }
 
-static _Noreturn void relay(struct tls *t, const struct monitor_setup *setup, int inside_fd)
+[[noreturn]] static void relay(struct tls *t, const struct monitor_setup *setup, int inside_fd)
 {
 	/* A loop that is made after the confinement does without io_uring. */
 	uv_loop_t loop;

@@ -19,7 +19,7 @@ static uint64_t word_of(const struct abi_port *v)
 	struct abi_published p = { .service = v->service, .target = v->target, .kind = v->kind, .flags = v->flags };
 	uint64_t word;
 
-	_Static_assert(sizeof(p) == sizeof(word), "a word");
+	static_assert(sizeof(p) == sizeof(word), "a word");
 	memcpy(&word, &p, sizeof(word));
 	return word;
 }
@@ -41,7 +41,7 @@ static struct abi_port_key port_key(uint8_t proto, uint16_t port)
 {
 	return (struct abi_port_key){ .proto = proto, .port = __builtin_bswap16(port) };
 }
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "port_key swaps");
+static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "port_key swaps");
 
 static bool is_bound(const struct abi_port_key *k)
 {

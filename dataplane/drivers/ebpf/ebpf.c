@@ -320,7 +320,7 @@ int ebpf_set_proxied_vip(struct ebpf *e, const struct ip_addr *vip, uint64_t ser
 {
 	struct abi_vip v = { .service = lb_service_index(e, service), .proxy = ebpf_addr(&p->proxy).w[3] };
 
-	_Static_assert(ABI_PROXIED_PORTS == DP_PROXIED_PORTS, "each port has a place");
+	static_assert(ABI_PROXIED_PORTS == DP_PROXIED_PORTS, "each port has a place");
 	for (size_t i = 0; i < DP_PROXIED_PORTS; i++)
 		v.proxied[i] = htons(p->ports[i]);
 	if (!v.service)

@@ -73,12 +73,12 @@ static uint64_t take_table(struct ebpf *h, struct old_tables *o, const struct re
 	CLEAN_FREE uint8_t *raw = xcalloc(1, lmap_value_bytes(&o->chunks));
 	unsigned bits = (unsigned)(word & 0xff);
 	uint64_t table = word && bits >= MAGLEV_BITS_MIN && bits <= MAGLEV_BITS_MAX ? lb_table_alloc(h, bits) : 0;
-	__auto_type to = lb_table(h, table);
+	auto to = lb_table(h, table);
 
 	for (uint32_t i = 0; table && i < 1u << bits; i++) {
 		if (i % o->per == 0 && lmap_get(&o->chunks, (uint32_t)(word >> 8) + i / o->per, raw))
 			memset(raw, 0, o->chunks.value_size);
-		to[i] = (__typeof__(*to))slot_of(r, raw + o->slot_at + (size_t)(i % o->per) * o->size, o->size);
+		to[i] = (typeof(*to))slot_of(r, raw + o->slot_at + (size_t)(i % o->per) * o->size, o->size);
 	}
 	return table;
 }

@@ -13,7 +13,7 @@
 
 #define BATCH 256
 
-_Static_assert(ABI_PROXY_CLIENTS_NET == PROXY_CLIENTS_NET, "the program skips the inner connections of mesh-proxy");
+static_assert(ABI_PROXY_CLIENTS_NET == PROXY_CLIENTS_NET, "the program skips the inner connections of mesh-proxy");
 
 struct handshakes {
 	struct outcomes_bpf *skel;

@@ -24,8 +24,8 @@
 #include "xdp6.skel.h"
 
 /* libbpf's first warning of a load that fails, for the error: the others follow from it. One thread loads. */
-static _Thread_local char first_warning[200];
-static _Thread_local bool verifier_refused;
+static thread_local char first_warning[200];
+static thread_local bool verifier_refused;
 
 /*
  * text: libbpf's warning "prog 'NAME': -- BEGIN PROG LOAD LOG --" with the verifier's log. The verifier gives its reason
@@ -178,7 +178,7 @@ static int load_object(struct ebpf *e, struct bpf_object_skeleton *s, struct abi
 
 #define LOAD(e, name, two_kinds)                                                                                       \
 	({                                                                                                             \
-		_Static_assert(offsetof(struct name##__bss, trace_on) == 0, "loaded.c maps the first word");           \
+		static_assert(offsetof(struct name##__bss, trace_on) == 0, "loaded.c maps the first word");            \
 		verifier_refused = false;                                                                              \
 		first_warning[0] = '\0';                                                                               \
 		struct name *_s = name##__open();                                                                      \

@@ -25,7 +25,7 @@ static const char *const event_texts[] = {
 	ABI_EVENTS(X)
 #undef X
 };
-_Static_assert(sizeof(struct abi_stats) == sizeof(struct dp_counters), "every counter has its place");
+static_assert(sizeof(struct abi_stats) == sizeof(struct dp_counters), "every counter has its place");
 
 /* ---- counters ---- */
 

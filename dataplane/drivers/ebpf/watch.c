@@ -86,7 +86,7 @@ int ebpf_packet_decode(const void *p, size_t n, struct dp_packet *out)
 			out->notes[out->n_notes++] = ebpf_event_ids[i];
 	return 0;
 }
-_Static_assert(EVENT_MAX <= DP_NOTES_MAX, "room for every note");
+static_assert(EVENT_MAX <= DP_NOTES_MAX, "room for every note");
 
 /* ---- who watches ---- */
 

@@ -7,7 +7,7 @@
 #define TAG 16
 #define HEAD 30
 #define ENTRY_MAX 33
-_Static_assert(HEAD + HEARTBEAT_ENTRIES * ENTRY_MAX + TAG <= HEARTBEAT_MAX, "size of a heartbeat");
+static_assert(HEAD + HEARTBEAT_ENTRIES * ENTRY_MAX + TAG <= HEARTBEAT_MAX, "size of a heartbeat");
 
 enum { HOLDS = 1, WITNESSED = 2, LEASED = 4, WILLING = 8, HAS_VIA = 16, HEARS = 32 };
 #define FAULT_SHIFT 6

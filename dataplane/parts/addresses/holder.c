@@ -20,7 +20,7 @@
 #define FAILED_NS (10 * NS_PER_SEC)
 #define RTT_MAX_NS (10 * NS_PER_SEC)
 #define READS_MAX 4096
-_Static_assert(HEARTBEAT_MAX <= PROBE_MESSAGE_MAX, "a heartbeat is one message");
+static_assert(HEARTBEAT_MAX <= PROBE_MESSAGE_MAX, "a heartbeat is one message");
 
 /* What the kernel has of one address. */
 struct applied {
@@ -351,7 +351,7 @@ static void set_instances(struct holder *h, const struct holder_view *v, int64_t
 
 static void take_view(struct holder *h, struct holder_view *v, int64_t now)
 {
-	__typeof__(h->applied) applied = { 0 };
+	typeof(h->applied) applied = { 0 };
 	set_instances(h, v, now);
 	contacts_set(&h->e.contacts, v->contacts.data, v->contacts.len);
 	for (size_t i = 0; i < h->e.instances.len; i++) {

@@ -28,7 +28,7 @@ void dns_unknowns_copy(const struct dns_unknowns *shared, bool (*is_known)(void 
 	}
 }
 
-_Static_assert(sizeof(struct dns_order_host) >= sizeof(struct dns_order_zone), "dns_order_size relies on it");
+static_assert(sizeof(struct dns_order_host) >= sizeof(struct dns_order_zone), "dns_order_size relies on it");
 
 size_t dns_order_size(const struct dns_order *o)
 {

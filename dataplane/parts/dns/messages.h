@@ -32,7 +32,7 @@ struct dns_memory {
 	struct dns_asked asked;
 	struct dns_targets targets;
 };
-_Static_assert(sizeof(struct dns_memory) == 8 + 8192 * 312 + 2048 * 552, "another layout needs another number");
+static_assert(sizeof(struct dns_memory) == 8 + 8192 * 312 + 2048 * 552, "another layout needs another number");
 
 enum dns_counter {
 	DNS_N_QUERIES,

@@ -186,7 +186,7 @@ static void make_tun(struct node *n)
 static void *carry(void *arg)
 {
 	const struct node *from = arg, *to = &nodes[from == &nodes[0]];
-	static _Thread_local char packet[65536];
+	static thread_local char packet[65536];
 
 	for (ssize_t n; (n = read(from->tun, packet, sizeof(packet))) > 0;)
 		if (write(to->tun, packet, (size_t)n) != n)

@@ -54,7 +54,7 @@ static void set_crowd(const enum dp_backend_state *states)
 /* The backend that the ingress chooses for a packet of the client. */
 static int packet_goes_to(uint8_t proto, int sport, uint8_t flags)
 {
-	_Alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
+	alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
 	struct row r = { .prog = PROG_UPLINK,
 		         .dev = UP0,
 		         .in = { .src = CLIENT,

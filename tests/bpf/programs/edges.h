@@ -222,7 +222,7 @@ static void no_client_port_is_free(void **state)
 /* Runs r and returns the source port of the packet that comes out. */
 static uint16_t run_for_port(const struct row *r)
 {
-	_Alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
+	alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
 	uint8_t *h = out_mem + 2 + ETH_HLEN + (over6 ? sizeof(struct ipv6hdr) : sizeof(struct iphdr));
 	size_t n = build(&r->in, in_mem + 2), out_len;
 
@@ -277,7 +277,7 @@ struct icmp_error {
 
 static void run_error(const struct icmp_error *x)
 {
-	_Alignas(8) uint8_t in_mem[2 + 256], out[512];
+	alignas(8) uint8_t in_mem[2 + 256], out[512];
 	uint8_t *f = in_mem + 2;
 	size_t n = build_error(&x->row.in, &x->about, f), out_len;
 	int dropped;
@@ -448,7 +448,7 @@ static void datagrams_go_to_the_address_that_answered(void **state)
 
 static bool looks_unfinished(const struct pk *p)
 {
-	_Alignas(8) uint8_t finished[2 + 256], left[2 + 256];
+	alignas(8) uint8_t finished[2 + 256], left[2 + 256];
 	size_t n = build(p, finished + 2);
 
 	memcpy(left + 2, finished + 2, n);
@@ -530,7 +530,7 @@ static void broken(void **state)
 	attach(H2, 4098, "10.0.2.13", 8, true); /* a network without IPv6 */
 	FOR_EACH_WAY
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
-		_Alignas(8) uint8_t in_mem[2 + 256], out[512];
+		alignas(8) uint8_t in_mem[2 + 256], out[512];
 		size_t n = build(&rows[i].row.in, in_mem + 2), out_len;
 		int dropped;
 		print_message("  %s\n", rows[i].row.name);

@@ -22,7 +22,7 @@ static const struct pk taken_in = { VIA_N2(CLIENT, 6086, 8086), .proto = TCP, .t
 static void expect_frame(const char *what, enum ebpf_prog p, enum dev dev, uint8_t *f, size_t n, uint32_t vni,
                          int verdict, int drop)
 {
-	_Alignas(8) uint8_t out_mem[2 + 512];
+	alignas(8) uint8_t out_mem[2 + 512];
 	uint8_t *out = out_mem + 2;
 	struct row r = { what, p, dev };
 	size_t out_len;
@@ -46,7 +46,7 @@ static void expect_frame(const char *what, enum ebpf_prog p, enum dev dev, uint8
 static void expect(const char *what, enum ebpf_prog p, enum dev dev, const struct pk *in, uint32_t vni, int verdict,
                    int drop)
 {
-	_Alignas(8) uint8_t mem[2 + 256];
+	alignas(8) uint8_t mem[2 + 256];
 
 	expect_frame(what, p, dev, mem + 2, build(in, mem + 2), vni, verdict, drop);
 }
@@ -54,7 +54,7 @@ static void expect(const char *what, enum ebpf_prog p, enum dev dev, const struc
 /* A packet of a published port that has to leave encrypted. */
 static void expect_sent(const char *what, enum ebpf_prog p, enum dev dev, const struct pk *in)
 {
-	_Alignas(8) uint8_t mem[2 + 256], out[2 + 512];
+	alignas(8) uint8_t mem[2 + 256], out[2 + 512];
 	struct row r = { what, p, dev };
 	size_t n = build(in, mem + 2), out_len;
 
@@ -68,7 +68,7 @@ static void expect_sent(const char *what, enum ebpf_prog p, enum dev dev, const 
 static void expect_error(const char *what, enum ebpf_prog p, enum dev dev, const struct pk *error,
                          const struct pk *about, int verdict, int drop)
 {
-	_Alignas(8) uint8_t mem[2 + 256];
+	alignas(8) uint8_t mem[2 + 256];
 
 	expect_frame(what, p, dev, mem + 2, build_error(error, about, mem + 2), INGRESS_VNI, verdict, drop);
 }

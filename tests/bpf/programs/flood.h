@@ -25,7 +25,7 @@ static struct dp_table_stats table_stats(const char *name)
 /* SYNs from many clients that never complete a connection. */
 static void flood(uint16_t port)
 {
-	_Alignas(8) uint8_t in_mem[2 + 256], out_mem[512];
+	alignas(8) uint8_t in_mem[2 + 256], out_mem[512];
 	struct pk p = { C(port), .proto = TCP, .tcp = SYN };
 	struct __sk_buff skb = { .ifindex = devs[UP0] };
 	LIBBPF_OPTS(bpf_test_run_opts, o, .data_in = in_mem + 2, .data_size_in = (uint32_t)build(&p, in_mem + 2),

@@ -224,7 +224,7 @@ static void check_reply(const struct pk *p, const uint8_t *f, const uint8_t *out
 /* The error is correct at once, and if the packet's checksum is left to a device, after that has completed it. */
 static void check_told(const struct pk *p, bool left_to_device)
 {
-	_Alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
+	alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
 	uint8_t *f = in_mem + 2, *out = out_mem + 2, *l4 = out + ETH_HLEN + (p->options ? 28 : 20);
 	struct row r = { .dev = UP0 };
 	size_t len, n = build(p, f);

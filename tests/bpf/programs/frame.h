@@ -11,7 +11,6 @@
 #include <linux/ipv6.h>
 #include <linux/tcp.h>
 #include <linux/udp.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -219,7 +218,7 @@ static size_t build(const struct pk *p, uint8_t *f)
 /* An ICMP error that quotes the beginning of another packet. */
 static inline size_t build_error(const struct pk *outer, const struct pk *about, uint8_t *f)
 {
-	_Alignas(8) uint8_t quoted[2 + 256];
+	alignas(8) uint8_t quoted[2 + 256];
 	size_t head = over6 ? sizeof(struct ipv6hdr) : sizeof(struct iphdr), n = build(outer, f);
 	struct ipv6hdr *ip = (void *)(f + ETH_HLEN);
 	struct icmp_head *icmp = (void *)(f + ETH_HLEN + head);
@@ -343,7 +342,7 @@ static inline size_t wrap(uint8_t *f, size_t n, const char *from, const char *to
 /* Checks and removes outer headers. Their Ethernet addresses are filled in later. */
 static inline void unwrap(uint8_t *f, size_t *n, const char *from, const char *to)
 {
-	_Alignas(8) uint8_t outer[2 + OUTER];
+	alignas(8) uint8_t outer[2 + OUTER];
 	const struct iphdr *ip = (const void *)(outer + 2 + ETH_HLEN);
 	const struct udphdr *udp = (const void *)(ip + 1);
 	const uint32_t *vx = (const void *)(udp + 1);

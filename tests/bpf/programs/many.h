@@ -77,7 +77,7 @@ static void many_services(void **state)
 static bool hears_node(uint32_t i)
 {
 	char from[24], mac[24];
-	_Alignas(8) uint8_t in_mem[2 + 256], out[512];
+	alignas(8) uint8_t in_mem[2 + 256], out[512];
 	struct row r = { "a node of many", PROG_VXLAN, VX, .vni = INGRESS_VNI, .from = from };
 	size_t n;
 

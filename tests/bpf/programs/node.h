@@ -215,7 +215,7 @@ static bool is_fragment(const uint8_t *frame)
  */
 static int test_run_drop(const struct row *r, uint8_t *frame, size_t n, uint8_t *out, size_t *out_len, int *dropped)
 {
-	_Alignas(8) uint8_t mem[2 + 512];
+	alignas(8) uint8_t mem[2 + 512];
 	uint8_t *wrapped = mem + 2;
 	uint64_t encapsulated = counters_events(e).n[EVENT_ENCAP];
 	bool ip = n > ETH_HLEN && ((frame[12] == 8 && frame[13] == 0) || (frame[12] == 0x86 && frame[13] == 0xdd));
@@ -245,7 +245,7 @@ static int test_run(const struct row *r, uint8_t *frame, size_t n, uint8_t *out,
 
 static void run_row(const struct row *r)
 {
-	_Alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
+	alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
 	/* An offset of two aligns the data after the Ethernet header. */
 	uint8_t *frame = in_mem + 2, *out = out_mem + 2;
 	size_t n = build(&r->in, frame), out_len;

@@ -20,7 +20,7 @@ struct mutation {
 
 static void run_mutation(const struct mutation *m)
 {
-	_Alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
+	alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
 	uint8_t *f = in_mem + 2, *out = out_mem + 2;
 	struct iphdr *ip = (void *)(f + ETH_HLEN);
 	struct row r = { m->name, PROG_UPLINK, UP0 };
@@ -96,7 +96,7 @@ static void outer_cut_short(void **state)
 
 	(void)state;
 	for (size_t cut = 20; cut < ETH_HLEN + 20 + 8; cut++) {
-		_Alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
+		alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
 		uint8_t *f = in_mem + 2, *out = out_mem + 2;
 		size_t out_len, n;
 		(void)build(&neighbour, f);
@@ -116,7 +116,7 @@ struct sent {
 static struct sent send_one(uint16_t sport, uint8_t tos)
 {
 	struct pk p = { O1_TO("10.0.1.12", sport, 80), .dmac = O2_MAC, .proto = TCP };
-	_Alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
+	alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
 	uint8_t *f = in_mem + 2, *out = out_mem + 2;
 	struct row r = { "", PROG_TASK, H0 };
 	size_t out_len, n = build(&p, f);

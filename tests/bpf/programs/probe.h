@@ -33,7 +33,7 @@ struct probe_case {
 
 static void run_probe(const struct probe_case *c)
 {
-	_Alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
+	alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
 	uint8_t *f = in_mem + 2, *out = out_mem + 2;
 	uint32_t vni = c->by_nft ? INGRESS_VNI : ABI_PROBE_VNI;
 	/* Answers go to the VXLAN device, unless they came by it. */

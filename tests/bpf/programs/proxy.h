@@ -103,7 +103,7 @@ static void secret_on_every_way(void)
 
 static bool goes_to_proxy(const struct pk *in)
 {
-	_Alignas(8) uint8_t mem[2 + 256], out[2 + 512];
+	alignas(8) uint8_t mem[2 + 256], out[2 + 512];
 	struct row r = { "a call", PROG_TASK, H0 };
 	size_t n = build(in, mem + 2), out_len;
 

@@ -40,7 +40,7 @@ static size_t build_segment(const struct pk *p, uint16_t seq, uint16_t urgent, u
 static bool leaves_by_shortcut(const struct pk *p, unsigned k)
 {
 	static const struct pk wire = { .src = N1, .dst = N2, .sport = LABEL_PORT, .dport = 4789, .proto = TCP };
-	_Alignas(8) uint8_t in[2 + 256], out[2 + 512];
+	alignas(8) uint8_t in[2 + 256], out[2 + 512];
 	uint64_t before = counters_events(e).n[EVENT_SHORTCUT_OUT];
 	size_t n = build_segment(p, (uint16_t)(k * PAYLOAD), 0, in + 2);
 	bool six = over6;
@@ -96,7 +96,7 @@ static uint32_t answer_to(const struct abi_offer *offer, size_t cut, bool routed
 {
 	const struct row r = { "", PROG_VXLAN, VX, .vni = ABI_PROBE_VNI, .from = N2 };
 	const struct ip_addr n2 = ip_of(N2);
-	_Alignas(8) uint8_t out[2 + 512];
+	alignas(8) uint8_t out[2 + 512];
 	CLEAN_BUF struct buf packet = { 0 };
 	struct probe_arrival answer;
 	size_t n;
@@ -115,7 +115,7 @@ static uint32_t answer_to(const struct abi_offer *offer, size_t cut, bool routed
 static void arrives(const char *from, uint16_t tag, struct row want)
 {
 	const struct pk wire = { .src = from, .dst = N1, .sport = LABEL_PORT, .dport = 4789, .proto = TCP, .tcp = ACK };
-	_Alignas(8) uint8_t in[2 + 256], out[2 + 512];
+	alignas(8) uint8_t in[2 + 256], out[2 + 512];
 	bool six = over6;
 	int dropped;
 
@@ -162,7 +162,7 @@ static void a_task_cannot_pose_as_a_shortcut(void **state)
 {
 	struct pk p = { O1_TO(N2, LABEL_PORT, 4789), .dmac = HOST_MAC, .proto = TCP, .tcp = ACK };
 	const struct row r = { "", PROG_TASK, H0 };
-	_Alignas(8) uint8_t in[2 + 256], out[2 + 512];
+	alignas(8) uint8_t in[2 + 256], out[2 + 512];
 	size_t n;
 
 	(void)state;

@@ -51,7 +51,7 @@ static struct ebpf_split_range range_to(const char *net, unsigned prefix, uint64
 
 static int backend_for(const struct row *r)
 {
-	_Alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
+	alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
 	size_t n = build(&r->in, in_mem + 2), out_len;
 
 	assert_int_equal(test_run(r, in_mem + 2, n, out_mem + 2, &out_len), TC_ACT_REDIRECT);

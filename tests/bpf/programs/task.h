@@ -291,7 +291,7 @@ static void neighbours(void **state)
 	(void)state;
 	for (size_t i = 0; i < 2 * ARRAY_SIZE(rows); i++) {
 		const char *who = rows[i / 2].who, *want = rows[i / 2].mac;
-		_Alignas(8) uint8_t mem[2 + 128] = {}, out_mem[2 + 512], mac[6], me[6];
+		alignas(8) uint8_t mem[2 + 128] = {}, out_mem[2 + 512], mac[6], me[6];
 		uint8_t *f = mem + 2, *out = out_mem + 2;
 		size_t n;
 		print_message("  who has %s, %s\n", who, i % 2 ? "IPv6" : "ARP");

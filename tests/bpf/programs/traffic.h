@@ -236,7 +236,7 @@ static unsigned passed_on(unsigned first)
 	unsigned n = 0;
 
 	for (unsigned f = first; f < first + 100; f++) {
-		_Alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
+		alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
 		struct row r = { .prog = PROG_VXLAN,
 			         .dev = VX,
 			         .vni = INGRESS_VNI,

@@ -14,7 +14,7 @@ static int setup_translated(void **state)
 
 static void assert_source(const struct pk *in, enum dev dev, const char *source)
 {
-	_Alignas(8) uint8_t mem[2 + 256], out[2 + 512];
+	alignas(8) uint8_t mem[2 + 256], out[2 + 512];
 	struct row r = { source, PROG_TASK, dev };
 	size_t n = build(in, mem + 2), out_len;
 
@@ -24,7 +24,7 @@ static void assert_source(const struct pk *in, enum dev dev, const char *source)
 
 static void assert_arrives(const struct pk *in, enum ebpf_prog p, uint32_t vni, const char *to)
 {
-	_Alignas(8) uint8_t mem[2 + 256], out[2 + 512];
+	alignas(8) uint8_t mem[2 + 256], out[2 + 512];
 	struct row r = { to, p, UP0 };
 	size_t n = build(in, mem + 2), out_len, wrapped = wrap(mem + 2, n, N2, to, vni, up0_mac);
 

@@ -63,7 +63,7 @@ static void assert_same_frame(uint8_t *a, uint8_t *b, size_t n, bool tunnelled)
 
 static void run_xdp_case(const struct xdp_case *c)
 {
-	_Alignas(8) uint8_t in_mem[2 + 256], xdp_mem[2 + 512], tc_mem[2 + 512];
+	alignas(8) uint8_t in_mem[2 + 256], xdp_mem[2 + 512], tc_mem[2 + 512];
 	uint8_t *f = in_mem + 2, *by_xdp = xdp_mem + 2, *by_tc = tc_mem + 2;
 	size_t n = build_case(c, f), xdp_len, tc_len;
 	struct row r = { c->name, PROG_UPLINK, UP0 };
@@ -165,7 +165,7 @@ static void set_neighbour(const char *mac)
 /* The last byte of the MAC address to which a packet for N2's task is sent. */
 static uint8_t neighbour_asked(void)
 {
-	_Alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
+	alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
 	static const struct xdp_case c = { "to a task elsewhere", { C(8082), .proto = TCP, .tcp = SYN } };
 	size_t len, n = build_case(&c, in_mem + 2);
 

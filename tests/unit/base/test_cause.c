@@ -6,9 +6,9 @@
 #include "tests/support/test.h"
 
 /* Tasks and certificates are stored with these numbers. */
-_Static_assert(CAUSE_DISK_FULL == 5 && CAUSE_MOUNT == 13 && CAUSE_AWAITS_PATH == 31 && CAUSE_ACME_OFF == 42 &&
-                       CAUSE_DNS_RECORD == 58,
-               "a new cause goes to the end");
+static_assert(CAUSE_DISK_FULL == 5 && CAUSE_MOUNT == 13 && CAUSE_AWAITS_PATH == 31 && CAUSE_ACME_OFF == 42 &&
+                      CAUSE_DNS_RECORD == 58,
+              "a new cause goes to the end");
 
 static void the_first_to_know_names_the_cause(void **state)
 {

@@ -8,7 +8,6 @@
 #pragma once
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
@@ -59,7 +58,7 @@ struct bench_hello {
 	char token[BENCH_TOKEN_BYTES];
 	enum bench_service service;
 };
-_Static_assert(sizeof(struct bench_hello) == BENCH_TOKEN_BYTES + 1, "a hello has no padding");
+static_assert(sizeof(struct bench_hello) == BENCH_TOKEN_BYTES + 1, "a hello has no padding");
 
 /* The time that this takes does not depend on the token. */
 static inline bool bench_hello_is_valid(const struct bench_hello *hello, const char token[BENCH_TOKEN_BYTES])

@@ -2,7 +2,6 @@
 /* Role: reads why an order has failed from what uacme wrote, which includes the text of the ACME server. Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/core/cause.h"

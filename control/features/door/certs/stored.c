@@ -10,7 +10,7 @@
 
 static const char *const state_texts[] = { "none",           "valid",    "pending", "failed",
 	                                   "renewal failed", "expiring", "expired", "unused" };
-_Static_assert(ARRAY_SIZE(state_texts) == CERTS_STATE_MAX, "one text a state");
+static_assert(ARRAY_SIZE(state_texts) == CERTS_STATE_MAX, "one text a state");
 const struct sch_enum certs_state_names = { state_texts, ARRAY_SIZE(state_texts) };
 
 const struct md_secret *certs_of(const struct store *s, const char *host)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/haproxy/internal.h"
 
-_Static_assert(DP_PROXIED_PORTS == DOOR_INTERNAL_PORTS_MAX, "the data plane takes all ports of the label");
+static_assert(DP_PROXIED_PORTS == DOOR_INTERNAL_PORTS_MAX, "the data plane takes all ports of the label");
 
 bool door_listeners_add(struct door_want *w, const struct door_route *r, bool ipv6)
 {

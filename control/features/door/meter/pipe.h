@@ -6,8 +6,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "base/core/err.h"
 
 #define DOOR_REQUESTS_FILE "door.requests" /* The pipe has this name in the run directory. */

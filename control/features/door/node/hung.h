@@ -5,7 +5,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #define DOOR_PROCESSES_MAX 40 /* A supervisor has fewer processes than this. */

@@ -5,8 +5,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #define DOOR_PROBE_PORTS 2
 
 /* A zeroed probe is closed. */

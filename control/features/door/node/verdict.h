@@ -5,8 +5,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #define VERDICT_SILENT_POLLS 2
 #define VERDICT_START_POLLS 10 /* A proxy without a known problem has this many polls for its first answer. */
 #define VERDICT_BUSY_POLLS 60  /* After this many missed polls, even a busy process is replaced. */

@@ -12,7 +12,7 @@
 #include "control/model/volumes/backup.h"
 
 static const char *const action_texts[] = { "", "keep", "follow", "afresh", "found", "leave" };
-_Static_assert(ARRAY_SIZE(action_texts) == DEPLOY_ACTION_MAX, "one text an action");
+static_assert(ARRAY_SIZE(action_texts) == DEPLOY_ACTION_MAX, "one text an action");
 static const struct sch_enum action_names = { action_texts, ARRAY_SIZE(action_texts) };
 
 #define T deploy_mount

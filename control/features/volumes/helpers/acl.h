@@ -2,7 +2,6 @@
 /* Role: converts a POSIX ACL between the kernel's extended attribute and the text in tar archives. Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

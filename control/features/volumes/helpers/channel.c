@@ -40,7 +40,7 @@ static void add_to_record(const void *p, size_t n)
 	}
 }
 
-static _Noreturn void fail_peer_gone(void)
+[[noreturn]] static void fail_peer_gone(void)
 {
 	tree_stop(VOLUME_EXIT_CUT, "the other end of the copy has gone");
 }

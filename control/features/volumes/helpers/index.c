@@ -104,7 +104,7 @@ struct index_key index_key_of(struct index_key parent, const char *name)
 	return key;
 }
 
-static _Thread_local struct umac96_ctx umac;
+static thread_local struct umac96_ctx umac;
 
 void index_hash_init(const uint8_t secret[16])
 {

@@ -10,7 +10,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -35,7 +34,7 @@ struct index_block {
 	uint32_t number;
 	uint8_t hash[12];
 };
-_Static_assert(sizeof(struct index_file) == 56 && sizeof(struct index_block) == 16, "the index has no padding");
+static_assert(sizeof(struct index_file) == 56 && sizeof(struct index_block) == 16, "the index has no padding");
 
 static inline const struct index_block *index_blocks(const struct index_file *f)
 {

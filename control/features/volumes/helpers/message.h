@@ -19,7 +19,7 @@
 
 #include "control/features/volumes/helpers/index.h"
 
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "messages are structs as they are in memory");
+static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "messages are structs as they are in memory");
 
 #define MESSAGE_VERSION 2
 #define MESSAGE_MAX (1u << 20) /* No body has more bytes. */
@@ -70,7 +70,7 @@ struct message_range {
 struct message_close {
 	uint8_t sum[32]; /* This is the SHA-256 of the file's blocks in the index. */
 };
-_Static_assert(sizeof(struct message_entry) == 64 && sizeof(struct message_begin) == 32, "messages have no padding");
+static_assert(sizeof(struct message_entry) == 64 && sizeof(struct message_begin) == 32, "messages have no padding");
 
 struct message {
 	enum message_type type;
@@ -98,7 +98,7 @@ void channel_put(enum message_type type, const void *fixed, size_t n, const void
 void channel_flush(void);
 /* out is valid until the next call. */
 void channel_get(struct message *out);
-_Noreturn void channel_refuse(void);
+[[noreturn]] void channel_refuse(void);
 /* Writes all further input also to fd. -1 ends the recording. */
 void channel_record(int fd);
 /* Returns whether the recording is complete. One that would fill the disk is given up. */

@@ -18,7 +18,7 @@
 #include "control/helpers/shared/jail.h"
 #include "control/helpers/tar/tar.h"
 
-_Static_assert(TAR_XATTRS_MAX >= TREE_XATTRS_MAX, "an entry has room for all attributes of a file");
+static_assert(TAR_XATTRS_MAX >= TREE_XATTRS_MAX, "an entry has room for all attributes of a file");
 
 static struct tar_entry entry;
 static struct index_table links; /* It maps the device and inode of a file with several names to the first name. */
@@ -284,7 +284,7 @@ static int find_below(int top, char *path, struct stat *st)
 	}
 }
 
-static _Noreturn void stop_changed(void)
+[[noreturn]] static void stop_changed(void)
 {
 	tree_stop(VOLUME_EXIT_CHANGED, "%.300s has changed since the snapshot", tree_path());
 }

@@ -42,7 +42,7 @@ static void next_message(struct message *m)
 	}
 }
 
-static _Noreturn void fail_mismatch(void)
+[[noreturn]] static void fail_mismatch(void)
 {
 	tree_stop(VOLUME_EXIT_FAILED, "%.300s: the copy differs from the original", tree_path());
 }

@@ -10,7 +10,6 @@
 
 #include <errno.h>
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -21,9 +20,9 @@
 #define TREE_DEPTH_MAX 2048
 #define TREE_XATTRS_MAX (128 << 10)
 
-_Noreturn void tree_stop(enum volume_exit status, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[noreturn]] void tree_stop(enum volume_exit status, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Fails with errno, for the file that tree_enter has named. */
-_Noreturn void tree_fail(const char *what);
+[[noreturn]] void tree_fail(const char *what);
 /* Names the child process that is the other end. If that fails, its exit status becomes that of this process. */
 void tree_wait_for(pid_t child);
 void *tree_alloc(void *old, size_t bytes);

@@ -2,7 +2,6 @@
 /* Role: reads lists of extended attributes (tree.h), which may come from another node. Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

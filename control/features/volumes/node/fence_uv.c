@@ -14,8 +14,8 @@
 
 #define POLL_MS 250
 
-_Static_assert(MD_WITNESSES_MAX <= FENCE_WITNESSES_MAX, "mesh-fence probes all witnesses");
-_Static_assert(2 * FENCE_SILENCE_NS <= MD_FENCED_NS, "the leader waits twice as long as a fence");
+static_assert(MD_WITNESSES_MAX <= FENCE_WITNESSES_MAX, "mesh-fence probes all witnesses");
+static_assert(2 * FENCE_SILENCE_NS <= MD_FENCED_NS, "the leader waits twice as long as a fence");
 
 struct fence {
 	struct fence_env env;

@@ -2,7 +2,6 @@
 /* Role: when an entry of a table that the programs write has ended (docs/internals/bpf-tables.md). Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "bpf/abi.h"

@@ -2,7 +2,6 @@
 /* Role: how large the tables that grow are (docs/internals/bpf-tables.md). Pure; sizes are in entries. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* An LRU table, as its size is decided. */

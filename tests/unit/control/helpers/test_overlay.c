@@ -2,7 +2,6 @@
 /* The root of a container on a kernel whose overlayfs has metacopy and redirect_dir on by default. */
 #include <errno.h>
 #include <sched.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <sys/mount.h>
 #include <sys/xattr.h>

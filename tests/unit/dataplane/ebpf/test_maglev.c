@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 /* Maglev tables: balance, weights, determinism, and few changes. */
-#include <stdbool.h>
 
 #include "base/core/id.h"
 #include "base/core/mem.h"

@@ -145,7 +145,7 @@ static void exempt_loopback(void)
 	acme_must(n > 0 && !putenv(variable), "set no_proxy");
 }
 
-static _Noreturn void exec_uacme(const struct order *o, const char *const *argv, int output, int hook, pid_t parent)
+[[noreturn]] static void exec_uacme(const struct order *o, const char *const *argv, int output, int hook, pid_t parent)
 {
 	static const char what[] = "redirect uacme";
 	acme_must(dup2(output, STDOUT_FILENO) >= 0, what);

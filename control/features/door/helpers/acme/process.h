@@ -2,12 +2,11 @@
 /* Role: how mesh-acme fails, and starts and awaits its children. A function that fails ends the process. */
 #pragma once
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "base/core/cause.h"
 
-_Noreturn __attribute__((format(printf, 1, 2))) void acme_fail(const char *fmt, ...);
+[[noreturn]] __attribute__((format(printf, 1, 2))) void acme_fail(const char *fmt, ...);
 /* Fails with "cannot WHAT" and errno, unless done. */
 void acme_must(bool done, const char *what);
 /* Returns the child's exit status, or 128 plus the signal that has ended it. */

@@ -78,7 +78,7 @@ static int run_setter(const struct record_setter *setter, enum action action, co
 	acme_fail("cannot start %s: %s", setter->name, strerror(errno));
 }
 
-static _Noreturn void fail_to_set(const struct record_setter *setter, const char *host, int status)
+[[noreturn]] static void fail_to_set(const struct record_setter *setter, const char *host, int status)
 {
 	if (is_program(setter)) {
 		acme_blame(CAUSE_DNS_PROGRAM);

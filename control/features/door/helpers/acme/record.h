@@ -2,8 +2,6 @@
 /* Role: sets and removes the TXT record of a challenge, by a provider's script of acme.sh or by the machine's program. */
 #pragma once
 
-#include <stdbool.h>
-
 struct record_setter {
 	const char *name; /* This is the name of a provider, or the path of a program. */
 	char *variables;  /* Each line has the form NAME=VALUE. */

@@ -2,7 +2,6 @@
 /* Role: reads the answers of the server from what "uacme -vvv" prints. Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define TRACE_TEXT_MAX 1024

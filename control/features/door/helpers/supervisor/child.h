@@ -2,7 +2,6 @@
 /* Role: starts one HAProxy process without privileges, and picks from its standard error why it has ended. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 
