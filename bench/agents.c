@@ -120,7 +120,7 @@ static void on_beat(uv_timer_t *t)
 	send_message(t->data, WIRE_HEARTBEAT, NULL);
 }
 
-static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
+static void on_frame(void *arg, struct net_conn *, uint16_t type, uint32_t, const uint8_t *p, size_t n)
 {
 	struct agent *a = arg;
 	union {
@@ -128,7 +128,6 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 		struct wire_assign assign;
 	} m = { 0 };
 
-	(void)c, (void)stream;
 	if (type != NET_SESSION || !n || (p[0] != WIRE_WELCOME && p[0] != WIRE_ASSIGN))
 		return;
 	if (sch_decode(wire_schema(p[0]), &m, p + 1, n - 1))
@@ -144,14 +143,13 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 	sch_clear(wire_schema(p[0]), &m);
 }
 
-static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
+static void on_open(void *arg, struct net_conn *, const struct net_peer *)
 {
 	struct agent *a = arg;
 	char name[32], addr[32], arch[] = "x86_64", os[] = "linux";
 	struct wire_hello h = { .meshd_version = (char *)(uintptr_t)mesh_version };
 	h.description.level = store_level_known;
 
-	(void)c, (void)peer;
 	snprintf(name, sizeof(name), "sim-%u", a->number);
 	snprintf(addr, sizeof(addr), "10.250.%u.%u", a->number >> 8, a->number & 255);
 	h.description.hostname = name;
@@ -163,9 +161,8 @@ static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
 	send_message(a, WIRE_HELLO, &h);
 }
 
-static void on_close(void *arg, struct net_conn *c, const struct mesh_err *err)
+static void on_close(void *, struct net_conn *, const struct mesh_err *err)
 {
-	(void)arg, (void)c;
 	fail("lost the manager", err, MESH_E_CLOSED);
 }
 
@@ -205,11 +202,10 @@ static void join_next(void)
 
 /* ---- commands ---- */
 
-static void on_alloc(uv_handle_t *h, size_t size, uv_buf_t *b)
+static void on_alloc(uv_handle_t *, size_t, uv_buf_t *b)
 {
 	static char text[LINE_MAX_BYTES];
 
-	(void)h, (void)size;
 	*b = uv_buf_init(text, sizeof(text));
 }
 
@@ -223,9 +219,8 @@ static void fail_one(void)
 }
 
 /* Each line asks for one failure; the end of the input ends the program. */
-static void on_input(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
+static void on_input(uv_stream_t *, ssize_t n, const uv_buf_t *b)
 {
-	(void)s;
 	if (n < 0)
 		exit(0);
 	for (ssize_t i = 0; i < n; i++)

@@ -305,9 +305,8 @@ static void add_cpu_us(pid_t thread, void *sum)
 }
 
 /* Knot gives its threads CPUs of their own choice: on the client's, it would save what it costs to wake another one. */
-static void pin_to_server(pid_t thread, void *arg)
+static void pin_to_server(pid_t thread, void *)
 {
-	(void)arg;
 	pin(thread, 1);
 }
 

@@ -46,15 +46,13 @@ static void our_build(uint32_t *out, uint32_t size, const struct maglev_backend 
 	maglev_build(out, bits, b, n);
 }
 
-static uint32_t paper_size(size_t n)
+static uint32_t paper_size(size_t)
 {
-	(void)n;
 	return 65537;
 }
 
-static uint32_t cilium_size(size_t n)
+static uint32_t cilium_size(size_t)
 {
-	(void)n;
 	return 16381;
 }
 

@@ -72,9 +72,8 @@ static struct dp_delta *snapshot(bool prober, unsigned nodes)
 	return d;
 }
 
-static void on_report(void *arg, struct dp_report *r)
+static void on_report(void *, struct dp_report *r)
 {
-	(void)arg;
 	if (r->kind == DP_HOST)
 		dp_host_free(r->host);
 	need(r->kind != DP_APPLIED || !r->code, r->text);

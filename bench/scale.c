@@ -227,9 +227,8 @@ static struct {
 	char problem[256];
 } w = { .dir = "/tmp/mesh-scale-XXXXXX" };
 
-static void on_report(void *arg, struct dp_report *r)
+static void on_report(void *, struct dp_report *r)
 {
-	(void)arg;
 	if (r->kind == DP_HOST)
 		dp_host_free(r->host);
 	if (r->kind == DP_DEGRADED && r->text[0])

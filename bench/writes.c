@@ -360,9 +360,8 @@ static void run(uint64_t until, unsigned numbers)
 	}
 }
 
-static void on_term(int sig)
+static void on_term(int)
 {
-	(void)sig;
 	told = 1;
 }
 

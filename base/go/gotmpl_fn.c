@@ -179,10 +179,8 @@ static json_t *logic(const char *name, json_t **v, size_t n)
 	return v[i] ? json_incref(v[i]) : json_false();
 }
 
-static json_t *call(void *arg, const char *name, json_t **v, size_t n, struct mesh_err *err)
+static json_t *call(void *, const char *name, json_t **v, size_t n, struct mesh_err *)
 {
-	(void)arg;
-	(void)err;
 	if (!strcmp(name, "index"))
 		return fn_index(v, n);
 	if (!strcmp(name, "len"))

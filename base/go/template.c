@@ -85,11 +85,8 @@ static json_t *fn_json(const json_t *v)
 	return gotmpl_take(&b);
 }
 
-static json_t *client_call(void *arg, const char *name, json_t **v, size_t n, struct mesh_err *err)
+static json_t *client_call(void *, const char *name, json_t **v, size_t, struct mesh_err *)
 {
-	(void)arg;
-	(void)n;
-	(void)err;
 	if (!strcmp(name, "json"))
 		return fn_json(v[0]);
 	if (!strcmp(name, "join"))

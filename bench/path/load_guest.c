@@ -127,9 +127,8 @@ static double instructions_k(const struct ends *e, bool keep, int n)
 	return t;
 }
 
-void load_guest(const struct bed *b, const struct ends *e, struct figure f[OP_MAX])
+void load_guest(const struct bed *, const struct ends *e, struct figure f[OP_MAX])
 {
-	(void)b;
 	pid_t pid = fork();
 
 	need(pid >= 0, "fork");

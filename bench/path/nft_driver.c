@@ -38,9 +38,8 @@ static struct world {
 } worlds[2], *w;       /* the second has firewalls; w is the one in use */
 static int reports[2]; /* a pipe for reports of the data planes' threads */
 
-static void on_report(void *arg, struct dp_report *r)
+static void on_report(void *, struct dp_report *r)
 {
-	(void)arg;
 	if (r->kind == DP_HOST)
 		dp_host_free(r->host);
 	if (r->kind == DP_ATTACHED && r->code)

@@ -58,15 +58,13 @@ static __always_inline __u32 len_of(const ctx_t *ctx)
 }
 
 /* GRO comes after XDP: always one. */
-static __always_inline __u32 packets_of(const ctx_t *ctx)
+static __always_inline __u32 packets_of(const ctx_t *)
 {
-	(void)ctx;
 	return 1;
 }
 
-static __always_inline __u32 segment_of(const ctx_t *ctx)
+static __always_inline __u32 segment_of(const ctx_t *)
 {
-	(void)ctx;
 	return 0;
 }
 
@@ -83,15 +81,13 @@ static __always_inline __be16 protocol_of(const ctx_t *ctx)
 }
 
 /* XDP has no CHECKSUM_COMPLETE to correct. */
-static __always_inline void grown(ctx_t *ctx, __u32 sum)
+static __always_inline void grown(ctx_t *, __u32)
 {
-	(void)ctx, (void)sum;
 }
 
 /* XDP frames are linear. */
-static __always_inline void pull(ctx_t *ctx, __u32 n)
+static __always_inline void pull(ctx_t *, __u32)
 {
-	(void)ctx, (void)n;
 }
 
 #else

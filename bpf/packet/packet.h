@@ -446,11 +446,10 @@ static __always_inline void lower_hops(ctx_t *ctx, struct ipv6hdr *ip, __u8 hops
 	grown(ctx, ~(__u32)bpf_htons(hops));
 }
 #else
-static __always_inline void lower_hops(ctx_t *ctx, struct iphdr *ip, __u8 hops)
+static __always_inline void lower_hops(ctx_t *, struct iphdr *ip, __u8 hops)
 {
 	__u32 sum = (__u32)ip->check + bpf_htons((__u16)(hops << 8));
 
-	(void)ctx;
 	ip->ttl -= hops;
 	ip->check = (__u16)(sum + (sum >= 0xffff));
 }

@@ -98,9 +98,8 @@ int from_xdp(ctx_t *ctx)
 
 /* During a hand-over only the tc programs can find out which maps know a flow. */
 SEC("xdp")
-int from_xdp_handover(ctx_t *ctx)
+int from_xdp_handover(ctx_t *)
 {
-	(void)ctx;
 	return CTX_PASS;
 }
 

@@ -68,11 +68,10 @@ static __noinline int rewrite_error6(struct __sk_buff *skb, const struct rewrite
 }
 
 /* Translates an error about the flow with key k. */
-static __always_inline int error_to_task(struct __sk_buff *skb, const struct packet *p, const struct error *x,
+static __always_inline int error_to_task(struct __sk_buff *skb, const struct packet *, const struct error *x,
                                          const struct abi_flow_key *k)
 {
 	struct rewrite6 r = { .dst = x->c.src, .sport = x->port, .dport = k->pport, .hops = x->o.hops };
 
-	(void)p;
 	return task6_at(x->t.ifindex, x->t.ip, &r.src) || rewrite_error6(skb, &r, false) ? -1 : 0;
 }

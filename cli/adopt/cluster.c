@@ -55,12 +55,11 @@ double swarm_stop_seconds(const struct adoption *a)
 	return longest + 120;
 }
 
-static int check_stopped(struct adoption *a, void *unused, struct mesh_err *err)
+static int check_stopped(struct adoption *a, void *, struct mesh_err *err)
 {
 	JSON_CLEAN tasks = NULL;
 	int rc = api_get(manager_api(a, DOCKER), &tasks, err, "/tasks");
 
-	(void)unused;
 	EACH(t, tasks) {
 		const json_t *service = list_find(jo(a->survey, "Services"), "ID", js(t, "ServiceID"));
 		if (service && list_find(jo(a->survey, "Nodes"), "ID", js(t, "NodeID")) &&

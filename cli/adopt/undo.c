@@ -108,12 +108,11 @@ static int rejoin_worker(struct host *h, struct mesh_err *err)
 }
 
 /* The restored managers may still have "ready" from before, so each engine is asked too. */
-static int check_swarm(struct adoption *a, void *unused, struct mesh_err *err)
+static int check_swarm(struct adoption *a, void *, struct mesh_err *err)
 {
 	JSON_CLEAN nodes = NULL;
 	int rc = api_get(manager_api(a, DOCKER), &nodes, err, "/nodes");
 
-	(void)unused;
 	for (size_t i = 0; !rc && i < a->hosts.len; i++) {
 		struct host *h = a->hosts.data[i];
 		JSON_CLEAN info = NULL;

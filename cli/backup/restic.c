@@ -373,9 +373,8 @@ static bool set_descriptors(const struct child *child)
 }
 
 /* restic removes its lock after SIGINT. The alarm ends this process, and with it the sandbox. */
-static void on_parent_gone(int sig)
+static void on_parent_gone(int)
 {
-	(void)sig;
 	(void)kill(0, SIGINT);
 	alarm(INTERRUPT_S);
 }

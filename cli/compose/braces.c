@@ -16,9 +16,8 @@ static bool names_field(const char *text, const char *field)
 	return false;
 }
 
-static json_t *any_text(void *arg, const char *name, json_t **v, size_t n, struct mesh_err *err)
+static json_t *any_text(void *, const char *, json_t **, size_t, struct mesh_err *)
 {
-	(void)arg, (void)name, (void)v, (void)n, (void)err;
 	return json_string("");
 }
 

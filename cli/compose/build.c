@@ -9,10 +9,8 @@
 #include "cli/compose/schema.h"
 #include "cli/core/units.h"
 
-int norm_build(struct check *ck, struct cv **v, const struct cv_path *at, struct mesh_err *err)
+int norm_build(struct check *ck, struct cv **v, const struct cv_path *, struct mesh_err *)
 {
-	(void)at;
-	(void)err;
 	if ((*v)->kind == CV_STR && !cv_unresolved(ck, *v)) {
 		struct cv *m = cv_new(ck->a, CV_MAP, *v);
 		cv_set(ck->a, m, "context", *v);

@@ -27,10 +27,8 @@ int norm_devices(struct check *ck, struct cv **v, const struct cv_path *at, stru
 }
 
 /* "gpus: all" is one request for all of them. */
-int norm_gpus(struct check *ck, struct cv **v, const struct cv_path *at, struct mesh_err *err)
+int norm_gpus(struct check *ck, struct cv **v, const struct cv_path *, struct mesh_err *)
 {
-	(void)at;
-	(void)err;
 	if ((*v)->kind != CV_STR || !streq((*v)->s, "all"))
 		return 0;
 	struct cv *list = cv_new(ck->a, CV_LIST, *v), *request = cv_new(ck->a, CV_MAP, *v);

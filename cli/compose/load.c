@@ -68,12 +68,8 @@ static int env_file_line(void *arg, const char *name, const char *value, struct 
 	return 0;
 }
 
-static int any_line(void *arg, const char *name, const char *value, struct mesh_err *err)
+static int any_line(void *, const char *, const char *, struct mesh_err *)
 {
-	(void)arg;
-	(void)name;
-	(void)value;
-	(void)err;
 	return 0;
 }
 

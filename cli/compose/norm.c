@@ -11,19 +11,15 @@
 #define MAX_PORTS 4096 /* ports of one service */
 
 /* Compose also takes the words of the key restart. */
-int norm_condition(struct check *ck, struct cv **v, const struct cv_path *at, struct mesh_err *err)
+int norm_condition(struct check *ck, struct cv **v, const struct cv_path *, struct mesh_err *)
 {
-	(void)at;
-	(void)err;
 	if (word_matches("no always unless-stopped", cv_text(*v)))
 		*v = cv_str(ck->a, strcmp((*v)->s, "no") ? "any" : "none", *v);
 	return 0;
 }
 
-int norm_health_test(struct check *ck, struct cv **v, const struct cv_path *at, struct mesh_err *err)
+int norm_health_test(struct check *ck, struct cv **v, const struct cv_path *, struct mesh_err *)
 {
-	(void)at;
-	(void)err;
 	if ((*v)->kind != CV_STR || cv_unresolved(ck, *v))
 		return 0;
 	struct cv *list = cv_new(ck->a, CV_LIST, *v);
@@ -60,10 +56,8 @@ static struct cv *started(struct check *ck, const struct cv *at)
 	return m;
 }
 
-int norm_depends_on(struct check *ck, struct cv **v, const struct cv_path *at, struct mesh_err *err)
+int norm_depends_on(struct check *ck, struct cv **v, const struct cv_path *, struct mesh_err *)
 {
-	(void)at;
-	(void)err;
 	if (all_texts(*v))
 		*v = named(ck, *v, started);
 	return 0;
@@ -74,10 +68,8 @@ static struct cv *nothing(struct check *ck, const struct cv *at)
 	return cv_new(ck->a, CV_NULL, at);
 }
 
-int norm_networks(struct check *ck, struct cv **v, const struct cv_path *at, struct mesh_err *err)
+int norm_networks(struct check *ck, struct cv **v, const struct cv_path *, struct mesh_err *)
 {
-	(void)at;
-	(void)err;
 	if (all_texts(*v))
 		*v = named(ck, *v, nothing);
 	return 0;
@@ -131,10 +123,8 @@ int norm_extends(struct check *ck, struct cv **v, const struct cv_path *at, stru
 	return cv_get(*v, "service") ? 0 : cv_fail(*v, err, "%.250s service is required", cv_path_str(ck->a, at));
 }
 
-int norm_include(struct check *ck, struct cv **v, const struct cv_path *at, struct mesh_err *err)
+int norm_include(struct check *ck, struct cv **v, const struct cv_path *, struct mesh_err *)
 {
-	(void)at;
-	(void)err;
 	CV_EACH(*v, it)
 		long_form(ck, &it->v, "path");
 	return 0;
@@ -202,10 +192,8 @@ int norm_extra_hosts(struct check *ck, struct cv **v, const struct cv_path *at, 
 	return 0;
 }
 
-int norm_ulimits(struct check *ck, struct cv **v, const struct cv_path *at, struct mesh_err *err)
+int norm_ulimits(struct check *ck, struct cv **v, const struct cv_path *, struct mesh_err *)
 {
-	(void)at;
-	(void)err;
 	if ((*v)->kind != CV_MAP)
 		return 0;
 	CV_EACH(*v, it)
@@ -217,10 +205,8 @@ int norm_ulimits(struct check *ck, struct cv **v, const struct cv_path *at, stru
 	return 0;
 }
 
-int norm_refs(struct check *ck, struct cv **v, const struct cv_path *at, struct mesh_err *err)
+int norm_refs(struct check *ck, struct cv **v, const struct cv_path *, struct mesh_err *)
 {
-	(void)at;
-	(void)err;
 	if ((*v)->kind != CV_LIST)
 		return 0;
 	CV_EACH(*v, it)

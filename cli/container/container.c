@@ -138,11 +138,10 @@ static int run_ps(struct cli *c, struct mesh_err *err)
 
 /* ---- logs ---------------------------------------------------------------------------------------- */
 
-static void put_stream(void *arg, int stream, const uint8_t *p, size_t n)
+static void put_stream(void *, int stream, const uint8_t *p, size_t n)
 {
 	FILE *out = stream == 2 ? stderr : stdout;
 
-	(void)arg;
 	terminal_raw(out, p, n);
 }
 

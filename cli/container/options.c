@@ -168,11 +168,10 @@ static int set_limits(struct cli *c, json_t *body, struct mesh_err *err)
 
 /* ---- privileges and devices ---- */
 
-static int set_capabilities(struct cli *c, json_t *body, struct mesh_err *err)
+static int set_capabilities(struct cli *c, json_t *body, struct mesh_err *)
 {
 	static const char *const lists[][2] = { { "cap-add", HOST "CapAdd" }, { "cap-drop", HOST "CapDrop" } };
 
-	(void)err;
 	for (size_t k = 0; k < ARRAY_SIZE(lists); k++) {
 		const struct str_list *given = flag_list(c, lists[k][0]);
 		json_t *caps = put(body, lists[k][1], json_array());

@@ -223,9 +223,8 @@ static int run_import(struct cli *c, struct mesh_err *err)
 
 /* ---- use and rm ---- */
 
-static int set_current(json_t *config, const void *name, struct mesh_err *err)
+static int set_current(json_t *config, const void *name, struct mesh_err *)
 {
-	(void)err;
 	if (streq(name, CONTEXT_DEFAULT))
 		return json_object_del(config, "currentContext") ? 1 : 0;
 	jset(config, "currentContext", json_string(name));
@@ -316,11 +315,10 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 	return list_print(&view, rows, flag_str(c, "format"), flag_bool(c, "quiet"), err);
 }
 
-static int run_show(struct cli *c, struct mesh_err *err)
+static int run_show(struct cli *c, struct mesh_err *)
 {
 	CLEAN_FREE char *current = context_current(c);
 
-	(void)err;
 	printf("%s\n", current);
 	return 0;
 }

@@ -357,7 +357,7 @@ int each_arg(struct cli *c, int (*fn)(struct cli *, const char *, struct mesh_er
 	return status;
 }
 
-int remove_each(struct cli *c, const char *path, const char *query, struct mesh_err *err)
+int remove_each(struct cli *c, const char *path, const char *query, struct mesh_err *)
 {
 	int status = 0;
 
@@ -372,7 +372,6 @@ int remove_each(struct cli *c, const char *path, const char *query, struct mesh_
 		fprintf(stderr, "%s\n", why.msg);
 		status = 1;
 	}
-	(void)err;
 	return status;
 }
 

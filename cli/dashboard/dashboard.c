@@ -194,9 +194,8 @@ static void greet(struct cli *c, const struct dashboard *d)
 
 /* ---- running ---- */
 
-static void on_signal(int sig)
+static void on_signal(int)
 {
-	(void)sig;
 	ssh_share_end();
 	_exit(0);
 }

@@ -157,12 +157,8 @@ void request_fail(struct request *r, int code, const struct mesh_err *err)
  */
 static pthread_mutex_t closing = PTHREAD_MUTEX_INITIALIZER;
 
-static void on_connection(void *cls, struct MHD_Connection *conn, void **context,
-                          enum MHD_ConnectionNotificationCode code)
+static void on_connection(void *, struct MHD_Connection *, void **, enum MHD_ConnectionNotificationCode code)
 {
-	(void)cls;
-	(void)conn;
-	(void)context;
 	if (code != MHD_CONNECTION_NOTIFY_CLOSED)
 		return;
 
@@ -191,14 +187,12 @@ static void *run_websocket(void *arg)
 }
 
 /* With TLS the connection's own thread carries the bytes once this has returned. */
-static void on_upgraded(void *cls, struct MHD_Connection *conn, void *exchange, const char *early, size_t n,
-                        MHD_socket fd, struct MHD_UpgradeResponseHandle *handle)
+static void on_upgraded(void *, struct MHD_Connection *, void *exchange, const char *early, size_t n, MHD_socket fd,
+                        struct MHD_UpgradeResponseHandle *handle)
 {
 	struct upgrade *u = TAKE(((struct exchange *)exchange)->upgrade);
 	pthread_t thread;
 
-	(void)cls;
-	(void)conn;
 	u->fd = fd;
 	u->handle = handle;
 	if (n)
@@ -238,22 +232,18 @@ void request_websocket(struct request *r, websocket_fn fn, void *arg)
 
 /* ---- the library's callbacks ---- */
 
-static void *on_target(void *cls, const char *target, struct MHD_Connection *conn)
+static void *on_target(void *, const char *target, struct MHD_Connection *conn)
 {
 	struct exchange *x = XNEW(struct exchange);
 
-	(void)cls;
 	x->r = (struct request){ .target = xstrdup(target), .conn = conn };
 	return x;
 }
 
-static void on_completed(void *cls, struct MHD_Connection *conn, void **exchange, enum MHD_RequestTerminationCode why)
+static void on_completed(void *, struct MHD_Connection *, void **exchange, enum MHD_RequestTerminationCode)
 {
 	struct exchange *x = TAKE(*exchange);
 
-	(void)cls;
-	(void)conn;
-	(void)why;
 	if (!x)
 		return;
 	if (x->upgrade)
@@ -274,15 +264,12 @@ static void admit(const struct server *s, struct exchange *x)
 		request_reply_json(&x->r, 413, json_pack("{s:s}", "message", "the request is too large"));
 }
 
-static enum MHD_Result on_request(void *cls, struct MHD_Connection *conn, const char *path, const char *method,
-                                  const char *version, const char *data, size_t *n, void **exchange)
+static enum MHD_Result on_request(void *cls, struct MHD_Connection *, const char *, const char *method, const char *,
+                                  const char *data, size_t *n, void **exchange)
 {
 	const struct server *s = cls;
 	struct exchange *x = *exchange;
 
-	(void)conn;
-	(void)path;
-	(void)version;
 	x->r.method = method;
 	if (!x->r.admitted) {
 		admit(s, x);

@@ -232,9 +232,8 @@ static void serve_once(struct forwarder *f)
 
 /* ---- the command ---- */
 
-static void on_signal(int number)
+static void on_signal(int)
 {
-	(void)number;
 	ssh_share_end();
 	_exit(0);
 }

@@ -85,10 +85,8 @@ static void read_pids(const char *dir, const char *name, struct pids *out)
 }
 
 static struct pids *walk_pids;
-static int walk_visit(const char *path, const struct stat *st, int type, struct FTW *ftw)
+static int walk_visit(const char *path, const struct stat *, int type, struct FTW *)
 {
-	(void)st;
-	(void)ftw;
 	if (type == FTW_D)
 		read_pids(path, "cgroup.procs", walk_pids);
 	return 0;
@@ -276,10 +274,8 @@ static int unmount_below(const char *dir, struct mesh_err *err)
 	return rc;
 }
 
-static int remove_visit(const char *path, const struct stat *st, int type, struct FTW *ftw)
+static int remove_visit(const char *path, const struct stat *, int type, struct FTW *)
 {
-	(void)st;
-	(void)ftw;
 	int rc = type == FTW_DP || type == FTW_D || type == FTW_DNR ? rmdir(path) : unlink(path);
 
 	return rc < 0 && errno != ENOENT ? errno : 0;
@@ -302,10 +298,8 @@ static int remove_tree(const char *path, struct mesh_err *err)
 	return rc < 0 && errno != ENOENT ? mesh_fail(err, -errno, "removing %s", path) : 0;
 }
 
-static int rmdir_visit(const char *path, const struct stat *st, int type, struct FTW *ftw)
+static int rmdir_visit(const char *path, const struct stat *, int type, struct FTW *)
 {
-	(void)st;
-	(void)ftw;
 	if (type == FTW_DP)
 		(void)rmdir(path); /* the caller retries busy ones */
 	return 0;

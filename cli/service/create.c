@@ -446,9 +446,8 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	"  mesh.pod=NAME                           tasks of these services share a node and localhost\n"               \
 	"  mesh.pod.after=SERVICE[,...]            services of the pod whose tasks start first"
 
-static int run_labels(struct cli *c, struct mesh_err *err)
+static int run_labels(struct cli *c, struct mesh_err *)
 {
-	(void)err;
 	help_print(c->cmd, c->path);
 	return 0;
 }

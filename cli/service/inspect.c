@@ -213,13 +213,12 @@ static void print_health(const json_t *h)
 		printf("\t Test = %s%s\n", json_string_value(v), i + 1 == json_array_size(jo(h, "Test")) ? " " : "");
 }
 
-static int pretty(struct cli *c, json_t *s, struct mesh_err *err)
+static int pretty(struct cli *c, json_t *s, struct mesh_err *)
 {
 	json_t *v;
 	const char *key;
 	size_t i;
 
-	(void)err;
 	printf("\nID:\t\t%s\nName:\t\t%s\n", js(s, "ID"), js(s, "Spec.Name"));
 	if (json_object_size(jo(s, "Spec.Labels"))) {
 		printf("Labels:\n");

@@ -89,9 +89,8 @@ int service_references(struct cli *c, json_t *spec, struct mesh_err *err)
 	return rc;
 }
 
-int service_credentials(struct cli *c, const char *image, char **headers, struct mesh_err *err)
+int service_credentials(struct cli *c, const char *image, char **headers, struct mesh_err *)
 {
-	(void)err;
 	*headers = NULL;
 	if (!flag_bool(c, "with-registry-auth"))
 		return 0;

@@ -711,9 +711,8 @@ static void sleep_longer(struct poller *poller)
 	poller->interval_ns = MIN(poller->interval_ns * 3 / 2, POLL_NS);
 }
 
-static void on_interrupt(int sig)
+static void on_interrupt(int)
 {
-	(void)sig;
 	interrupted = 1;
 }
 

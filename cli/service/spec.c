@@ -365,11 +365,10 @@ int spec_host_json(const char *text, json_t **out, struct mesh_err *err)
 	return rc;
 }
 
-int spec_capability_json(const char *text, json_t **out, struct mesh_err *err)
+int spec_capability_json(const char *text, json_t **out, struct mesh_err *)
 {
 	CLEAN_FREE char *cap = spec_capability(text);
 
-	(void)err;
 	*out = json_string(cap);
 	return 0;
 }

@@ -20,26 +20,20 @@
 #include "cli/stack/ship/written.h"
 #include "cli/stack/stack.h"
 
-static const char *env_get(void *arg, const char *name)
+static const char *env_get(void *, const char *name)
 {
-	(void)arg;
 	return getenv(name);
 }
 
-static const char *given_variable(void *arg, const char *name)
+static const char *given_variable(void *, const char *name)
 {
 	CLEAN_FREE char *whole = xasprintf(STACK_VARIABLE "%s", name);
 
-	(void)arg;
 	return getenv(whole);
 }
 
-static int read_nothing(void *arg, const char *path, size_t max, struct buf *out, struct mesh_err *err)
+static int read_nothing(void *, const char *, size_t, struct buf *, struct mesh_err *err)
 {
-	(void)arg;
-	(void)path;
-	(void)max;
-	(void)out;
 	return mesh_fail(err, MESH_E_INVALID,
 	                 "the dashboard reads no files: write the values into the stack (content, environment), or "
 	                 "deploy it with meshctl");
@@ -61,12 +55,11 @@ static int read_fd(int fd, size_t max, struct buf *out)
 	return 0;
 }
 
-static int read_path(void *arg, const char *path, size_t max, struct buf *out, struct mesh_err *err)
+static int read_path(void *, const char *path, size_t max, struct buf *out, struct mesh_err *err)
 {
 	CLEAN_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 	struct stat st;
 
-	(void)arg;
 	if (fd < 0)
 		return mesh_fail(err, -errno, "open %.300s", path);
 	if (fstat(fd, &st) == 0 && !S_ISREG(st.st_mode))
@@ -91,11 +84,10 @@ static bool has_only_placeholders(const char *path)
 	return found;
 }
 
-static bool path_missing(void *arg, const char *path)
+static bool path_missing(void *, const char *path)
 {
 	struct stat st;
 
-	(void)arg;
 	return lstat(path, &st) < 0 ? errno == ENOENT : has_only_placeholders(path);
 }
 

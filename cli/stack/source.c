@@ -172,12 +172,10 @@ static bool replay_missing(void *arg, const char *path)
 	return json_object_get(jo(arg, "Options.Missing"), path);
 }
 
-static int replay_shipped(void *arg, const char *stack, const char *path, bool writable, json_t **out,
-                          struct mesh_err *err)
+static int replay_shipped(void *arg, const char *, const char *path, bool writable, json_t **out, struct mesh_err *)
 {
 	CLEAN_FREE char *key = shipped_key(path, writable);
 
-	(void)stack, (void)err;
 	*out = json_incref(json_object_get(jo(arg, "Options.Shipped"), key));
 	return 0;
 }

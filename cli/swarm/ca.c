@@ -31,9 +31,8 @@ static int pem_flag(struct cli *c, const char *flag, json_t *spec, const char *p
 /* ---- progress of a rotation, as docker shows it, and the nodes that hold it up ---------------------- */
 
 static volatile sig_atomic_t interrupted;
-static void on_interrupt(int sig)
+static void on_interrupt(int)
 {
-	(void)sig;
 	interrupted = 1;
 }
 

@@ -192,11 +192,10 @@ static bool ingress_may_stay(struct cli *c, const char *arg)
 	                "(network create -d overlay --ingress).\nAre you sure you want to continue?");
 }
 
-static int run_rm(struct cli *c, struct mesh_err *err)
+static int run_rm(struct cli *c, struct mesh_err *)
 {
 	int status = 0;
 
-	(void)err;
 	for (int i = 0; i < c->nargs; i++) {
 		struct mesh_err why = { 0 };
 		CLEAN_FREE char *arg = url_dup(c->args[i]);

@@ -189,14 +189,13 @@ static void print_paths(struct cli *c, const json_t *paths)
 	}
 }
 
-static int pretty(struct cli *c, json_t *n, struct mesh_err *err)
+static int pretty(struct cli *c, json_t *n, struct mesh_err *)
 {
 	char text[64] = "";
 	int64_t ns;
 	json_t *v;
 	const char *key;
 
-	(void)err;
 	CLEAN_FREE char *state = capitalised(js(n, "Status.State"));
 	CLEAN_FREE char *availability = capitalised(js(n, "Spec.Availability"));
 	printf("ID:\t\t\t%s\n", js(n, "ID"));
@@ -394,17 +393,13 @@ static int change_role(json_t *spec, const char *role)
 	return 0;
 }
 
-static int change_promote(struct cli *c, json_t *spec, struct mesh_err *err)
+static int change_promote(struct cli *, json_t *spec, struct mesh_err *)
 {
-	(void)c;
-	(void)err;
 	return change_role(spec, "manager");
 }
 
-static int change_demote(struct cli *c, json_t *spec, struct mesh_err *err)
+static int change_demote(struct cli *, json_t *spec, struct mesh_err *)
 {
-	(void)c;
-	(void)err;
 	return change_role(spec, "worker");
 }
 

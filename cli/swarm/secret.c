@@ -122,12 +122,10 @@ static void times(const json_t *o, char *created, char *updated, size_t cap)
 		format_time(ns, updated, cap);
 }
 
-static int secret_pretty(struct cli *c, json_t *o, struct mesh_err *err)
+static int secret_pretty(struct cli *, json_t *o, struct mesh_err *)
 {
 	char created[64], updated[64];
 
-	(void)c;
-	(void)err;
 	times(o, created, updated, sizeof(created));
 	printf("ID:              %s\nName:              %s\n", js(o, "ID"), js(o, "Spec.Name"));
 	print_labels(jo(o, "Spec.Labels"));
@@ -136,13 +134,11 @@ static int secret_pretty(struct cli *c, json_t *o, struct mesh_err *err)
 	return 0;
 }
 
-static int config_pretty(struct cli *c, json_t *o, struct mesh_err *err)
+static int config_pretty(struct cli *, json_t *o, struct mesh_err *)
 {
 	char created[64], updated[64];
 	struct buf data = { 0 };
 
-	(void)c;
-	(void)err;
 	times(o, created, updated, sizeof(created));
 	printf("ID:\t\t\t%s\nName:\t\t\t%s\n", js(o, "ID"), js(o, "Spec.Name"));
 	print_labels(jo(o, "Spec.Labels"));

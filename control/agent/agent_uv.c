@@ -81,9 +81,8 @@ static char *absolute(const char *path)
 	return real ? real : xstrdup(path);
 }
 
-static void log_lack(void *arg, const struct oci_lack *l)
+static void log_lack(void *, const struct oci_lack *l)
 {
-	(void)arg;
 	log_warn("this machine cannot confine containers fully reason=\"%s\" mend=\"%s\"", l->text, l->mend);
 }
 
@@ -245,9 +244,8 @@ void agent_assign_only(struct agent *a, const char *const *tasks, size_t n)
 	leases_on_snapshot(a, &keep);
 }
 
-static void nothing_run(struct work *w)
+static void nothing_run(struct work *)
 {
-	(void)w;
 }
 
 static void purge_free(struct work *w, int status)

@@ -31,10 +31,9 @@ struct agent_files {
 	int code;
 };
 
-static void on_done(void *arg, int status, struct buf *out, struct buf *errout)
+static void on_done(void *arg, int status, struct buf *, struct buf *)
 {
 	CLEAN_FREE struct agent_files *f = arg;
-	(void)out, (void)errout;
 	if (!f->code && status == UV_ETIMEDOUT)
 		f->code = mesh_fail(&f->err, MESH_E_TIMEOUT, "the container's disk or share does not answer");
 	if (!f->code && status)

@@ -283,10 +283,9 @@ static void dispatch(struct req *r)
 	r->store = NULL;
 }
 
-static void on_synced(void *arg, int code, const char *text, const struct mesh_err *err)
+static void on_synced(void *arg, int code, const char *, const struct mesh_err *err)
 {
 	CLEAN_REQ struct req *r = arg;
-	(void)text;
 	if (req_goes_on(r, code, err))
 		dispatch(r);
 }

@@ -160,9 +160,8 @@ static void on_record(void *job, const char *node, const char *p, size_t n)
 	buf_put(b, p, n);
 }
 
-static void on_node_end(void *job, const char *node, int code, const struct mesh_err *err)
+static void on_node_end(void *job, const char *, int code, const struct mesh_err *err)
 {
-	(void)node;
 	if (code)
 		str_set(&((struct job *)job)->error, mesh_err_text(err, code));
 }

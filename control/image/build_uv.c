@@ -122,10 +122,9 @@ static void on_loaded(void *arg, int code, const struct image *i, const struct m
 	job_end(&b->job, code, i, err);
 }
 
-static void on_pushed(void *arg, int code, struct buf *out, struct buf *errout)
+static void on_pushed(void *arg, int code, struct buf *, struct buf *errout)
 {
 	struct build *b = arg;
-	(void)out;
 	if (!ok(b, code, errout, ""))
 		return;
 	CLEAN_FREE char *archive = xasprintf("%s/out.tar", b->job.tmp);
@@ -134,13 +133,12 @@ static void on_pushed(void *arg, int code, struct buf *out, struct buf *errout)
 
 /* ---- 3. run buildah build ---- */
 
-static void on_built(void *arg, int code, struct buf *out, struct buf *errout)
+static void on_built(void *arg, int code, struct buf *, struct buf *errout)
 {
 	struct build *b = arg;
 	struct buf id = { 0 };
 	CLEAN_FREE char *file = xasprintf("%s/id", b->job.tmp), *archive = xasprintf("%s/out.tar", b->job.tmp);
 	struct stat st;
-	(void)out;
 	if (!ok(b, code, errout, ""))
 		return;
 	if (b->cpp_error) {
@@ -237,11 +235,10 @@ static void base_done(struct build *b)
 	b->pulled = false;
 }
 
-static void on_copied(void *arg, int code, struct buf *out, struct buf *errout)
+static void on_copied(void *arg, int code, struct buf *, struct buf *errout)
 {
 	struct build *b = arg;
 	const struct image *i = images_find(b->job.im, b->bases.v[b->bases.n - 1]);
-	(void)out;
 	if (!ok(b, code, errout, ""))
 		return;
 	CLEAN_FREE char *path = marker(b, b->bases.v[b->bases.n - 1]);
@@ -252,10 +249,9 @@ static void on_copied(void *arg, int code, struct buf *out, struct buf *errout)
 	next_base(b);
 }
 
-static void on_saved(void *arg, int code, struct buf *out, struct buf *errout)
+static void on_saved(void *arg, int code, struct buf *, struct buf *errout)
 {
 	struct build *b = arg;
-	(void)out;
 	if (!ok(b, code, errout, ""))
 		return;
 	const char *more[] = { "docker-archive:" BUILD_WORK "/base.tar" };
@@ -271,10 +267,9 @@ static const char *option(const struct build *b, const char *name)
 	return NULL;
 }
 
-static void on_base(void *arg, int code, const struct image *i, const struct mesh_err *err)
+static void on_base(void *arg, int code, const struct image *, const struct mesh_err *err)
 {
 	struct build *b = arg;
-	(void)i;
 	/* A build that ends at one of the stages may not need the images of later ones. */
 	if (code && (b->job.im->closing || b->job.abandoned || !option(b, "--target")))
 		job_end(&b->job, code, NULL, err);
@@ -319,12 +314,11 @@ static void next_base(struct build *b)
 
 /* ---- 1. unpack the context ---- */
 
-static void on_unpacked(void *arg, int code, struct buf *out, struct buf *errout)
+static void on_unpacked(void *arg, int code, struct buf *, struct buf *errout)
 {
 	struct build *b = arg;
 	struct buf text = { 0 };
 	CLEAN_FREE char *path = xasprintf("%s/context/%s", b->job.tmp, b->file);
-	(void)out;
 	(void)unlink(b->context);
 	if (!ok(b, code, errout, "the context cannot be read: "))
 		return;

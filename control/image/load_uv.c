@@ -20,10 +20,9 @@ static struct load *load_of(struct job *j)
 	return CONTAINER_OF(j, struct load, unpack.job);
 }
 
-static void on_decompressed(void *arg, int code, struct buf *out, struct buf *errout)
+static void on_decompressed(void *arg, int code, struct buf *, struct buf *errout)
 {
 	struct load *l = arg;
-	(void)out;
 	if (!job_step_ok(&l->unpack.job, code, errout, "cannot load the archive"))
 		return;
 	if (l->origin == IMAGES_UPLOAD)

@@ -79,11 +79,10 @@ static void unpack(struct make *m, const char *archive)
 	job_run_shim(&m->job, argv, on_unpacked, m);
 }
 
-static void on_packed(void *arg, int code, struct buf *out, struct buf *errout)
+static void on_packed(void *arg, int code, struct buf *, struct buf *errout)
 {
 	struct make *m = arg;
 	CLEAN_FREE char *in = xasprintf("%s/in", m->job.tmp);
-	(void)out;
 	if (job_step_ok(&m->job, code, errout, "cannot read the new layer"))
 		unpack(m, in);
 }

@@ -176,9 +176,8 @@ static void stored(struct job *j, const struct new_image *n, struct image *img)
 		image_add_digest(img, j->ref, p->digest);
 }
 
-static void announce(struct job *j, const struct new_image *n)
+static void announce(struct job *j, const struct new_image *)
 {
-	(void)n;
 	job_say(j, "Digest: %s", pull_of(j)->digest ? pull_of(j)->digest : "");
 }
 

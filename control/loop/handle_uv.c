@@ -21,10 +21,9 @@ void handle_close_free(void *handle, void *owner)
 	uv_close(handle, on_closed);
 }
 
-void handle_read_buffer(uv_handle_t *h, size_t hint, uv_buf_t *out)
+void handle_read_buffer(uv_handle_t *, size_t, uv_buf_t *out)
 {
 	static char block[64 << 10]; /* a thread-local one would be resident in every thread */
-	(void)h, (void)hint;
 	*out = uv_buf_init(block, sizeof(block));
 }
 

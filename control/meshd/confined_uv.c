@@ -11,9 +11,8 @@ static struct str_map waiting; /* the newest reason for each name */
 static uv_async_t wake;
 static bool open_;
 
-static void on_lost(void *arg, const char *name, const char *reason)
+static void on_lost(void *, const char *name, const char *reason)
 {
-	(void)arg;
 	pthread_mutex_lock(&lock);
 	if (open_) {
 		smap_set(&waiting, name, reason);

@@ -227,9 +227,8 @@ static void stop_session(void *arg)
 		stop_port(m);
 }
 
-static void on_stop_limit(uv_timer_t *t)
+static void on_stop_limit(uv_timer_t *)
 {
-	(void)t;
 	log_error("a part of the daemon does not end, giving it up after=%ds part=%s", STOP_MAX_MS / 1000, ending);
 	_exit(0); /* everything that must persist is on disk */
 }

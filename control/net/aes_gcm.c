@@ -73,11 +73,8 @@ static int decrypt_record(const wc_CryptoInfo *info)
 	return AES_GCM_AUTH_E;
 }
 
-static int on_operation(int id, wc_CryptoInfo *info, void *arg)
+static int on_operation(int, wc_CryptoInfo *info, void *)
 {
-	(void)id;
-	(void)arg;
-
 	if (info->algo_type != WC_ALGO_TYPE_CIPHER || info->cipher.type != WC_CIPHER_AES_GCM)
 		return CRYPTOCB_UNAVAILABLE;
 	return info->cipher.enc ? encrypt_record(info) : decrypt_record(info);

@@ -44,9 +44,8 @@ bool ecdsa_verifies_digest(const uint8_t point[ECDSA_BYTES], const uint8_t diges
 	return good;
 }
 
-static void random_bytes(void *arg, size_t n, uint8_t *out)
+static void random_bytes(void *, size_t n, uint8_t *out)
 {
-	(void)arg;
 	if (getrandom(out, n, 0) != (ssize_t)n)
 		abort();
 }

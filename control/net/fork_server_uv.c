@@ -50,10 +50,9 @@ static void reap(struct dying *d)
 	mesh_clean_close(&d->pidfd);
 }
 
-static void on_ended(uv_poll_t *h, int status, int events)
+static void on_ended(uv_poll_t *h, int, int)
 {
 	struct dying *d = CONTAINER_OF(h, struct dying, poll);
-	(void)status, (void)events;
 	handle_close_free(h, d);
 	reap(d);
 }
@@ -175,9 +174,8 @@ static bool take_answer(void)
 	return true;
 }
 
-static void on_readable(uv_poll_t *h, int status, int events)
+static void on_readable(uv_poll_t *, int status, int)
 {
-	(void)h, (void)events;
 	if (!take_answer() && status)
 		lose_process(NULL);
 }

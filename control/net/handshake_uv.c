@@ -262,18 +262,16 @@ static void begin_here(struct net_conn *c)
 
 /* ---- the choice ---- */
 
-static void no_buffer(uv_handle_t *h, size_t hint, uv_buf_t *out)
+static void no_buffer(uv_handle_t *, size_t, uv_buf_t *out)
 {
-	(void)h, (void)hint;
 	*out = uv_buf_init(NULL, 0);
 }
 
-static void on_first_byte(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
+static void on_first_byte(uv_stream_t *s, ssize_t n, const uv_buf_t *)
 {
 	struct net_conn *c = s->data;
 	uint8_t byte;
 	int fd = -1;
-	(void)b;
 	(void)uv_fileno((uv_handle_t *)s, &fd); /* without one the read fails */
 	n = recv(fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT);
 	int status = n < 0 ? -errno : UV_EOF;

@@ -210,9 +210,8 @@ const struct bytes *net_identity_key(const struct net_identity *id)
  * Accepts every certificate during the handshake. A TLS alert could not say "expired at ...": net_identity_check
  * decides right after the handshake, before any received data is used.
  */
-static int verify_later(int ok, WOLFSSL_X509_STORE_CTX *store)
+static int verify_later(int, WOLFSSL_X509_STORE_CTX *)
 {
-	(void)ok, (void)store;
 	return 1;
 }
 

@@ -162,9 +162,8 @@ static void send_root(struct ca_server *s, struct net_conn *c, uint32_t stream)
 	free(root.p);
 }
 
-static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
+static void on_open(void *, struct net_conn *, const struct net_peer *)
 {
-	(void)arg, (void)c, (void)peer;
 }
 
 static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
@@ -182,10 +181,9 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 	}
 }
 
-static void on_close(void *arg, struct net_conn *c, const struct mesh_err *err)
+static void on_close(void *arg, struct net_conn *, const struct mesh_err *err)
 {
 	CLEAN_FREE struct ca_session *session = arg;
-	(void)c;
 	/* A node that has joined just closes the connection. */
 	if (err->code && err->code != MESH_E_CLOSED)
 		log_warn("joining connection ended reason=\"%s\"", err->msg);

@@ -84,10 +84,9 @@ static void connect_step(struct join *j)
 		done(j, false);
 }
 
-static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
+static void on_open(void *arg, struct net_conn *c, const struct net_peer *)
 {
 	struct join *j = arg;
-	(void)peer;
 	if (j->step == STEP_ROOT) {
 		(void)net_send(c, NET_JOIN_ROOT, STREAM, NULL, 0); /* one small frame: the queue cannot be full */
 		return;
@@ -187,10 +186,9 @@ static int take_cert(struct join *j, const uint8_t *p, size_t n)
 	return rc;
 }
 
-static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
+static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t, const uint8_t *p, size_t n)
 {
 	struct join *j = arg;
-	(void)stream;
 	if (type == NET_ERROR) {
 		net_error_decode(p, n, &j->err);
 		done(j, false);
@@ -209,10 +207,9 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 	}
 }
 
-static void on_close(void *arg, struct net_conn *c, const struct mesh_err *err)
+static void on_close(void *arg, struct net_conn *, const struct mesh_err *err)
 {
 	struct join *j = arg;
-	(void)c;
 	j->conn = NULL;
 	if (j->step == STEP_CSR && !err->code && j->root.n) {
 		/* The first connection, which fetched the root, is closed: next step. */

@@ -27,11 +27,10 @@ static void trim(struct buf *b)
 		buf_clear(b);
 }
 
-static int on_recv(WOLFSSL *ssl, char *out, int size, void *arg)
+static int on_recv(WOLFSSL *, char *out, int size, void *arg)
 {
 	struct tls *t = arg;
 	size_t n = tls_unread(t);
-	(void)ssl;
 	if (!n)
 		return WOLFSSL_CBIO_ERR_WANT_READ;
 	if (n > (size_t)size)
@@ -45,10 +44,9 @@ static int on_recv(WOLFSSL *ssl, char *out, int size, void *arg)
 	return (int)n;
 }
 
-static int on_send(WOLFSSL *ssl, char *p, int n, void *arg)
+static int on_send(WOLFSSL *, char *p, int n, void *arg)
 {
 	struct tls *t = arg;
-	(void)ssl;
 	buf_put(&t->out, p, (size_t)n);
 	return n;
 }

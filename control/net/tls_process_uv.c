@@ -144,11 +144,10 @@ static void take_message(void *arg)
 }
 
 /* The last message costs nothing, and its reason must not come after the end of the plain bytes. */
-static void on_readable(uv_poll_t *h, int status, int events)
+static void on_readable(uv_poll_t *h, int status, int)
 {
 	struct tls_process *p = h->data;
 	bool open = p->inside < 0;
-	(void)events;
 	if (open || status)
 		take_message(p);
 	else
@@ -192,11 +191,10 @@ static void on_forked(void *arg, int code, const struct confined *process, int i
 	}
 }
 
-static void on_client_speaks(uv_poll_t *h, int status, int events)
+static void on_client_speaks(uv_poll_t *h, int, int)
 {
 	struct tls_process *p = h->data;
 	char byte;
-	(void)status, (void)events;
 	(void)uv_poll_stop(h);
 	if (recv(p->outside, &byte, 1, MSG_PEEK | MSG_DONTWAIT) != 1) {
 		end(p, &(struct mesh_err){ MESH_E_CLOSED, "the other end hung up during the TLS handshake" });

@@ -121,10 +121,9 @@ static void outside_gone(struct tls_relay *r, int code)
 	read_on(r);
 }
 
-static void on_written(uv_stream_t *s, size_t n, int status)
+static void on_written(uv_stream_t *s, size_t, int status)
 {
 	struct tls_relay *r = s->data;
-	(void)n;
 	if (r->closing)
 		return;
 	/* When the inside reads no more, its answer may still be on the way. */

@@ -104,10 +104,9 @@ static void on_drain(uv_timer_t *t)
 	finish(c);
 }
 
-static void on_exited(uv_poll_t *p, int status, int events)
+static void on_exited(uv_poll_t *p, int, int)
 {
 	struct child *c = p->data;
-	(void)status, (void)events;
 	uv_poll_stop(p);
 	if (c->spec.on_exit && !c->error)
 		c->spec.on_exit(c->spec.arg);
@@ -219,10 +218,9 @@ static void pass_on(struct child *c, child_data fn, const char *p, size_t n)
 			uv_read_stop((uv_stream_t *)c->stream[i]);
 }
 
-static void on_alloc(uv_handle_t *h, size_t hint, uv_buf_t *b)
+static void on_alloc(uv_handle_t *, size_t, uv_buf_t *b)
 {
 	static char chunk[CHUNK_BYTES]; /* consumed before the next read */
-	(void)h, (void)hint;
 	*b = uv_buf_init(chunk, sizeof(chunk));
 }
 

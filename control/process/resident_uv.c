@@ -83,10 +83,9 @@ static bool send_answer(struct resident *r)
 	return true;
 }
 
-static void on_ready(uv_poll_t *poll, int status, int events)
+static void on_ready(uv_poll_t *poll, int status, int)
 {
 	struct resident *r = poll->data;
-	(void)events;
 	if (status)
 		lose(r, NULL);
 	else if ((r->answer.len || receive(r)) && send_answer(r))

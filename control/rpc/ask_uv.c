@@ -61,10 +61,9 @@ static bool on_data(void *arg, const uint8_t *data, size_t n)
 	return true;
 }
 
-static void on_end(void *arg, int code, const struct mesh_err *err)
+static void on_end(void *arg, int, const struct mesh_err *err)
 {
 	struct part *p = arg;
-	(void)code;
 	p->stream = NULL;
 	p->err = *err;
 	(void)uv_timer_start(&p->ask->report, on_report, 0, 0);

@@ -21,9 +21,8 @@ static enum mux_sent send_frame(struct rpc_call *s, uint16_t type, const void *p
 	return s->mux->send(s->mux->arg, s->node.s, type, type == NET_DATA ? s->data_stream : s->pending.number, p, n);
 }
 
-enum mux_sent mux_send_conn(void *conn, const char *node, uint16_t type, uint32_t id, const void *p, size_t n)
+enum mux_sent mux_send_conn(void *conn, const char *, uint16_t type, uint32_t id, const void *p, size_t n)
 {
-	(void)node;
 	return net_send(conn, type, id, p, n) ? MUX_SENT : MUX_FULL;
 }
 

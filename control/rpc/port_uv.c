@@ -67,10 +67,9 @@ const char *rpc_port_name(const struct rpc_port *p, const char *node)
 
 /* ---- calls of other nodes ---- */
 
-static void on_caller_open(void *arg, struct net_conn *conn, const struct net_peer *peer)
+static void on_caller_open(void *arg, struct net_conn *conn, const struct net_peer *)
 {
 	struct rpc_caller *c = arg;
-	(void)peer;
 	c->conn = conn;
 	c->mux = mux_new(c->port->dials.loop, mux_send_conn, conn);
 	vec_push(&c->port->callers, c);
@@ -86,16 +85,14 @@ static void on_caller_frame(void *arg, struct net_conn *conn, uint16_t type, uin
 		          &(struct mesh_err){ MESH_E_PROTOCOL, "a connection to the node port carries one call" });
 }
 
-static void on_caller_drain(void *arg, struct net_conn *conn)
+static void on_caller_drain(void *arg, struct net_conn *)
 {
-	(void)conn;
 	mux_drain(((struct rpc_caller *)arg)->mux, NULL);
 }
 
-static void on_caller_closed(void *arg, struct net_conn *conn, const struct mesh_err *err)
+static void on_caller_closed(void *arg, struct net_conn *, const struct mesh_err *)
 {
 	CLEAN_FREE struct rpc_caller *c = arg;
-	(void)conn, (void)err;
 	vec_remove_item(&c->port->callers, c);
 	if (c->mux)
 		mux_free(c->mux, NULL);
@@ -146,21 +143,19 @@ void rpc_dial_cancel(struct rpc_dial *d)
 	hang_up(&d->pending, &(struct mesh_err){ MESH_E_CLOSED, "closed by this node" });
 }
 
-static void on_open(void *arg, struct net_conn *conn, const struct net_peer *peer)
+static void on_open(void *arg, struct net_conn *conn, const struct net_peer *)
 {
 	struct rpc_dial *d = arg;
-	(void)peer;
 	d->state = RPC_CONNECTED;
 	rpc_request_extend(&d->pending, d->ops->silent_ms);
 	(void)net_send(conn, NET_CALL, 1, d->request.data, d->request.len);
 }
 
-static void on_frame(void *arg, struct net_conn *conn, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
+static void on_frame(void *arg, struct net_conn *, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
 {
 	struct rpc_dial *d = arg;
 	const struct rpc_dial_ops *ops = d->ops;
 	struct mesh_err err;
-	(void)conn;
 	if (type != NET_END) {
 		rpc_request_extend(&d->pending, ops->silent_ms);
 		ops->on_frame(d->arg, type, stream, p, n);
@@ -171,11 +166,10 @@ static void on_frame(void *arg, struct net_conn *conn, uint16_t type, uint32_t s
 	ops->on_end(d->arg, RPC_ANSWERED, &err);
 }
 
-static void on_closed(void *arg, struct net_conn *conn, const struct mesh_err *err)
+static void on_closed(void *arg, struct net_conn *, const struct mesh_err *err)
 {
 	static const struct mesh_err closed = { MESH_E_CLOSED, "the connection ended" };
 	struct rpc_dial *d = arg;
-	(void)conn;
 	rpc_request_stop(&d->pending);
 	if (d->ops)
 		d->ops->on_end(d->arg, d->state, err && err->code ? err : &closed);

@@ -153,12 +153,8 @@ int ct_sample(struct nfnl *l, struct ct_flows *out)
 	return nfnl_sample(h, take_any, out);
 }
 
-static void nothing(void *arg, int type, const void *p, size_t n)
+static void nothing(void *, int, const void *, size_t)
 {
-	(void)arg;
-	(void)type;
-	(void)p;
-	(void)n;
 }
 
 static void put_tuple(struct nlmsghdr *h, uint16_t type, const struct ct_flow *f)
@@ -297,9 +293,8 @@ uint64_t ct_count_max(void)
 	return number_at("net/netfilter/nf_conntrack_max");
 }
 
-static void take_evicted(void *arg, int type, const void *p, size_t n)
+static void take_evicted(void *arg, int, const void *p, size_t n)
 {
-	(void)type;
 	*(uint64_t *)arg += nfnl_number(nfnl_find(p, n, CTA_STATS_EARLY_DROP));
 }
 

@@ -45,9 +45,8 @@ int nfnl_open(struct nfnl **out, struct mesh_err *err)
 	return open_bus(NETLINK_NETFILTER, "netfilter", out, err);
 }
 
-static void on_family(void *arg, int type, const void *p, size_t n)
+static void on_family(void *arg, int, const void *p, size_t n)
 {
-	(void)type;
 	(void)nfnl_value(nfnl_find(p, n, CTRL_ATTR_FAMILY_ID), arg, 2); /* 0 stays: no such family */
 }
 

@@ -40,9 +40,8 @@ int rtnl_talk(struct mnl_socket *s, const struct nlmsghdr *h, mnl_cb_t fn, void 
 	return rc == MNL_CB_ERROR ? -errno : 0;
 }
 
-static int on_message(const struct nlmsghdr *h, void *count)
+static int on_message(const struct nlmsghdr *, void *count)
 {
-	(void)h;
 	++*(int *)count;
 	return MNL_CB_OK;
 }

@@ -74,9 +74,8 @@ void wg_decode(const void *p, size_t n, struct wg_device *out)
 	}
 }
 
-static void on_device(void *arg, int type, const void *p, size_t n)
+static void on_device(void *arg, int, const void *p, size_t n)
 {
-	(void)type;
 	wg_decode(p, n, arg);
 }
 
@@ -90,12 +89,8 @@ int wg_read(struct nfnl *l, int ifindex, struct wg_device *out)
 
 /* ---- what we tell it ----------------------------------------------------------------------------- */
 
-static void ignore(void *arg, int type, const void *p, size_t n)
+static void ignore(void *, int, const void *, size_t)
 {
-	(void)arg;
-	(void)type;
-	(void)p;
-	(void)n;
 }
 
 static struct nlmsghdr *change(struct nfnl *l, void *buf, int ifindex)

@@ -96,10 +96,8 @@ void dp_addresses_proxy_fault(struct dp *d, enum dp_fault fault, bool certain, b
 	addresses_proxy_fault(d->parts.addresses, fault, certain, unknown);
 }
 
-static void add_name(void *names, const char *name, const struct ip_addr *addr, uint32_t at_s)
+static void add_name(void *names, const char *name, const struct ip_addr *, uint32_t)
 {
-	(void)addr;
-	(void)at_s;
 	strs_add(names, name);
 }
 
@@ -116,10 +114,9 @@ struct given {
 	struct dp_given_addresses *out;
 };
 
-static void add_given(void *arg, const char *name, const struct ip_addr *addr, uint32_t at_s)
+static void add_given(void *arg, const char *name, const struct ip_addr *addr, uint32_t)
 {
 	const struct given *g = arg;
-	(void)at_s;
 	if (streq(name, g->name))
 		vec_push(g->out, ((struct dp_given_address){
 					 *addr, grants_part_allows(g->grants, g->service, addr, g->port) }));

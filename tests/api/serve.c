@@ -4,20 +4,17 @@
 
 static struct server server;
 
-static void on_input(uv_stream_t *h, ssize_t n, const uv_buf_t *b)
+static void on_input(uv_stream_t *h, ssize_t n, const uv_buf_t *)
 {
-	(void)b;
 	if (n >= 0)
 		return;
 	uv_close((uv_handle_t *)h, NULL);
 	uv_async_send(&server.stop);
 }
 
-static void give_room(uv_handle_t *h, size_t hint, uv_buf_t *b)
+static void give_room(uv_handle_t *, size_t, uv_buf_t *b)
 {
 	static char room[256];
-	(void)h;
-	(void)hint;
 	*b = uv_buf_init(room, sizeof(room));
 }
 

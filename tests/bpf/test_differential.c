@@ -615,12 +615,11 @@ static void run_seed(unsigned seed)
 /* Seeds that once failed. 806: no task serves any more, and a known flow of a draining task was refused. */
 static const unsigned failed_once[] = { 806 };
 
-static void like_the_model(void **state)
+static void like_the_model(void **)
 {
 	const char *one = getenv("MESH_SEED"), *many = getenv("MESH_SEEDS");
 	unsigned first = one ? (unsigned)atoi(one) : 1, n = one ? 1 : many ? (unsigned)atoi(many) : 300;
 
-	(void)state;
 	print_message("  seeds %u to %u (MESH_SEED, MESH_SEEDS)\n", first, first + n - 1);
 	for (size_t i = 0; !one && i < ARRAY_SIZE(failed_once); i++)
 		run_seed(failed_once[i]);
@@ -693,9 +692,8 @@ static void open_node(int k)
 	}
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	assert_int_equal(unshare(CLONE_NEWNS | CLONE_NEWNET), 0);
 	assert_int_equal(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
 	strcpy(bpffs, "/tmp/mesh-bpf-XXXXXX");
@@ -717,9 +715,8 @@ static int setup(void **state)
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	if (seed_now)
 		print_error("again with MESH_SEED=%u\n", seed_now);
 	for (int k = 0; k < NODES; k++)

@@ -80,9 +80,8 @@ static uint64_t begun(void)
 }
 
 /* A hand-over fills large tables. */
-static void tables_are_small_after_a_hand_over(void **state)
+static void tables_are_small_after_a_hand_over(void **)
 {
-	(void)state;
 	send_from(0);
 	hand_over(LIMIT);
 	for (unsigned t = 0; t < TABLE_MAX; t++)
@@ -92,7 +91,7 @@ static void tables_are_small_after_a_hand_over(void **state)
 }
 
 /* As a daemon leaves it that is killed before it has copied the table. */
-static void a_copy_that_was_cut_short_is_finished(void **state)
+static void a_copy_that_was_cut_short_is_finished(void **)
 {
 	LIBBPF_OPTS(bpf_map_create_opts, o, .btf_fd = (uint32_t)e->lru[TABLE_UDP_FLOWS].btf_fd,
 	            .btf_key_type_id = e->lru[TABLE_UDP_FLOWS].def->btf_key_type_id,
@@ -102,7 +101,6 @@ static void a_copy_that_was_cut_short_is_finished(void **state)
 	const uint32_t places[] = { ABI_REF_BEFORE, ABI_REF_NOW };
 	const int fds[] = { e->table_fd[TABLE_UDP_FLOWS], next };
 
-	(void)state;
 	growth_stop(e);
 	send_from(1);
 	send_from(2);
@@ -114,11 +112,10 @@ static void a_copy_that_was_cut_short_is_finished(void **state)
 	assert_int_equal(table_stats("udp_flows").used, 3);
 }
 
-static void a_flood_of_syns_ends_at_the_limit_of_its_table(void **state)
+static void a_flood_of_syns_ends_at_the_limit_of_its_table(void **)
 {
 	uint32_t flows = size_of(TABLE_UDP_FLOWS);
 
-	(void)state;
 	for (int i = 0; size_of(ABI_OVERFLOW(TABLE_SYNS)) < 16384; i++) {
 		assert_true(i < 100);
 		flood(8081);
@@ -144,9 +141,8 @@ static void send_slowly_from(uint32_t client)
 	send_from(client);
 }
 
-static void no_flow_is_lost_while_the_table_grows(void **state)
+static void no_flow_is_lost_while_the_table_grows(void **)
 {
-	(void)state;
 	for (uint32_t i = 4; i < CLIENTS; i++) {
 		send_slowly_from(i);
 		if (i % 8 == 0)
@@ -159,9 +155,8 @@ static void no_flow_is_lost_while_the_table_grows(void **state)
 	assert_true(size_of(TABLE_UDP_FLOWS) + size_of(ABI_OVERFLOW(TABLE_UDP_FLOWS)) > CLIENTS);
 }
 
-static void a_hand_over_keeps_the_overflow(void **state)
+static void a_hand_over_keeps_the_overflow(void **)
 {
-	(void)state;
 	assert_true(table_stats("udp_flows_overflow").used > 0);
 	hand_over(LIMIT);
 	for (uint32_t i = 4; i < CLIENTS; i++)
@@ -177,11 +172,10 @@ static uint32_t id_of(unsigned t)
 	return id;
 }
 
-static void another_limit_copies_nothing(void **state)
+static void another_limit_copies_nothing(void **)
 {
 	uint32_t socks = id_of(TABLE_SOCKS);
 
-	(void)state;
 	reopen(4 * LIMIT);
 	assert_int_equal(id_of(TABLE_SOCKS), socks);
 	assert_true(e->runtime->flows_limit > LIMIT);
@@ -190,12 +184,11 @@ static void another_limit_copies_nothing(void **state)
 	reopen(LIMIT);
 }
 
-static void memory_returns_after_a_flood(void **state)
+static void memory_returns_after_a_flood(void **)
 {
 	const unsigned flooded[] = { TABLE_UDP_FLOWS, ABI_OVERFLOW(TABLE_UDP_FLOWS), ABI_OVERFLOW(TABLE_SYNS) };
 	int64_t later = clock_mono_ns() + 200 * NS_PER_SEC;
 
-	(void)state;
 	shake_hands(QUIET, 1);
 	expiry_sweep(e, later);
 	expiry_sweep(e, later + 30 * NS_PER_SEC);
@@ -209,9 +202,8 @@ static void memory_returns_after_a_flood(void **state)
 	forget_flows();
 }
 
-static void a_flood_evicts_nothing_of_another_service(void **state)
+static void a_flood_evicts_nothing_of_another_service(void **)
 {
-	(void)state;
 	begin_other_service();
 	WAIT_FOR(e->runtime->shares[TABLE_UDP_FLOWS] && e->runtime->shares[TABLE_SYNS]);
 	other_client_sends(QUIET, UDP, 0);
@@ -249,11 +241,10 @@ static void task_sends_to(uint32_t client, uint8_t flags)
 	           offsetof(struct iphdr, daddr), client);
 }
 
-static void no_connection_is_lost_while_its_table_grows(void **state)
+static void no_connection_is_lost_while_its_table_grows(void **)
 {
 	const uint32_t connections = 2 * LIMIT + 10000;
 
-	(void)state;
 	assert_int_equal(system("ip route add 11.0.0.0/8 via " CLIENT), 0);
 	reopen(4 * LIMIT);
 	assert_true(size_of(TABLE_FLOWS) < connections);
@@ -274,14 +265,13 @@ static void no_connection_is_lost_while_its_table_grows(void **state)
 	reopen(LIMIT);
 }
 
-static void a_full_table_of_endpoints_grows(void **state)
+static void a_full_table_of_endpoints_grows(void **)
 {
 	struct abi_endpoint_key k = { .vni = VNI };
 	struct abi_endpoint ep;
 	struct ip_addr own = ip_of("10.0.1.11");
 	uint32_t size = e->endpoints.growing.size, now = ABI_REF_NOW, id;
 
-	(void)state;
 	k.ip = ebpf_addr(&own);
 	assert_int_equal(bpf_map_lookup_elem(e->endpoints.fd, &k, &ep), 0);
 	ep.flags |= ENDPOINT_VIP_FLOWS; /* as a program sets it */
@@ -316,12 +306,11 @@ static void queue_endpoint(const char *ip)
 	OK(ebpf_queue_endpoint(e, &ep, &err));
 }
 
-static void queued_endpoints_are_written_before_a_packet_can_need_them(void **state)
+static void queued_endpoints_are_written_before_a_packet_can_need_them(void **)
 {
 	struct ip_addr vip = ip_of("10.0.1.99"), gone = ip_of("10.8.0.9");
 	uint32_t size = e->endpoints.growing.size;
 
-	(void)state;
 	queue_endpoint("10.8.0.1");
 	set_backend(900, VNI, "10.8.0.1", N2, DP_SERVING);
 	assert_int_equal(seen_backend("10.8.0.1"), 0);
@@ -347,11 +336,10 @@ static void queued_endpoints_are_written_before_a_packet_can_need_them(void **st
 	assert_true(used > size);
 }
 
-static void a_full_array_of_services_grows(void **state)
+static void a_full_array_of_services_grows(void **)
 {
 	uint32_t size = e->services_map.size;
 
-	(void)state;
 	assert_true(size < e->n_services);
 	for (uint32_t i = 0; i < size; i++)
 		set_backend(1000 + i, INGRESS_VNI, "10.0.0.11", NULL, DP_SERVING);
@@ -363,11 +351,10 @@ static void a_full_array_of_services_grows(void **state)
 	send_from(2000002);
 }
 
-static void a_segment_made_ahead_is_used_and_adopted(void **state)
+static void a_segment_made_ahead_is_used_and_adopted(void **)
 {
 	uint32_t ahead, id, at = 12;
 
-	(void)state;
 	while (e->slots.n < at)
 		assert_int_equal(segments_grow(&e->slots), 0);
 	at = e->slots.n;
@@ -392,14 +379,13 @@ static void begin_anew(void)
 	reopen(LIMIT);
 }
 
-static void optional_tables_are_tiny_until_their_feature_is_set(void **state)
+static void optional_tables_are_tiny_until_their_feature_is_set(void **)
 {
 	static const enum abi_table optional[] = { TABLE_AFFINITY, TABLE_ADMITTED, TABLE_TALKS, TABLE_UDP_FLOWS,
 		                                   TABLE_UDP_CHOICES };
 	struct ebpf_service s = { .key = 1 };
 	struct ebpf_port p = { .proto = TCP, .published = 80, .target = 80, .service = 1 };
 
-	(void)state;
 	begin_anew();
 	OK(ebpf_set_service(e, &s, &err));
 	OK(ebpf_set_port(e, &p, &err));
@@ -418,11 +404,10 @@ static void optional_tables_are_tiny_until_their_feature_is_set(void **state)
 		assert_true(is_ready(optional[i]));
 }
 
-static void senders_and_closed_networks_prepare_talks(void **state)
+static void senders_and_closed_networks_prepare_talks(void **)
 {
 	struct ebpf_endpoint ep = { .vni = VNI, .ip = ip_of("10.0.1.11"), .local = true, .closed = true };
 
-	(void)state;
 	begin_anew();
 	OK(ebpf_set_sender(e, &ep.ip, 53, 53, &err));
 	assert_true(is_ready(TABLE_TALKS));
@@ -431,12 +416,11 @@ static void senders_and_closed_networks_prepare_talks(void **state)
 	assert_true(is_ready(TABLE_TALKS));
 }
 
-static void a_tiny_table_that_was_written_grows_unprepared(void **state)
+static void a_tiny_table_that_was_written_grows_unprepared(void **)
 {
 	CLEAN_FREE uint64_t *counts = xcalloc((size_t)libbpf_num_possible_cpus(), sizeof(*counts));
 	uint32_t t = TABLE_ADMITTED;
 
-	(void)state;
 	assert_false(is_ready(t));
 	counts[0] = 1;
 	assert_int_equal(bpf_map_update_elem(e->inserted_fd, &t, counts, BPF_ANY), 0);

@@ -19,7 +19,7 @@ static int u32_of(struct btf *b, int size)
 }
 
 /* struct v { u32 a; u16 b[n]; u64 c } and variants with other widths, another order, one field more or less. */
-static void values_convert_by_name(void **state)
+static void values_convert_by_name(void **)
 {
 	static const struct {
 		uint32_t a;
@@ -37,7 +37,6 @@ static void values_convert_by_name(void **state)
 	int u32 = u32_of(f, 4), u16 = u32_of(f, 2), u64 = u32_of(f, 8), arr = btf__add_array(f, u32, u16, 4);
 	int from = btf__add_struct(f, "v", sizeof(in));
 
-	(void)state;
 	btf__add_field(f, "a", u32, 0, 0);
 	btf__add_field(f, "b", arr, 32, 0);
 	btf__add_field(f, "gone", u32, 96, 0);
@@ -100,7 +99,7 @@ static void reopen_as_other_layout(const char *lacks)
 #define AT_TASK { .dmac = T1_MAC, CLIENT_TO_T1(5000, 80), .proto = TCP, .ttl = 63 }
 #define AT_CLIENT { N1_TO_CLIENT(8081, 5000), .proto = TCP, .ttl = 63 }
 
-static void everything_is_there_after(void **state)
+static void everything_is_there_after(void **)
 {
 	static const struct row before[] = {
 		{ "a connection", PROG_UPLINK, UP0, CLIENT_SYN(8081), TC_ACT_REDIRECT, EVENT(FLOW_NEW),
@@ -130,7 +129,6 @@ static void everything_is_there_after(void **state)
 	struct dp_counters st;
 	struct ip_addr t1 = ip_of("10.0.0.11");
 
-	(void)state;
 	OK(ebpf_attach(e, EBPF_UPLINK, devs[UP0], &err));
 	for (size_t i = 0; i < ARRAY_SIZE(before); i++)
 		run_row(&before[i]);
@@ -143,7 +141,7 @@ static void everything_is_there_after(void **state)
 }
 
 /* A changed set keeps its previous table and its known flows. */
-static void a_changing_set_goes_on(void **state)
+static void a_changing_set_goes_on(void **)
 {
 	struct ebpf_backend b[2] = {
 		{ .ip = ip_of("10.0.0.11"), .local = true, .state = DP_SERVING },
@@ -173,7 +171,6 @@ static void a_changing_set_goes_on(void **state)
 		  .out = { .dmac = T2_MAC } },
 	};
 
-	(void)state;
 	RUN(flows);
 	b[0].state = DP_DRAINING;
 	s.n = 2;
@@ -186,7 +183,7 @@ static void a_changing_set_goes_on(void **state)
 }
 
 /* The tables of a split range get another number, and belong to their service again. */
-static void a_split_range_goes_on(void **state)
+static void a_split_range_goes_on(void **)
 {
 	struct ebpf_backend b[2] = {
 		{ .ip = ip_of("10.0.0.11"), .local = true, .state = DP_SERVING },
@@ -207,7 +204,6 @@ static void a_split_range_goes_on(void **state)
 		  .out = { .dmac = T2_MAC } },
 	};
 
-	(void)state;
 	RUN(before);
 	set_backend(99, INGRESS_VNI, NULL, NULL, DP_SERVING);
 	OK(ebpf_set_service(e, &s, &err));
@@ -253,7 +249,7 @@ static size_t flows_of(struct ebpf *x)
 	return n;
 }
 
-static void every_phase_finds_who_knows(void **state)
+static void every_phase_finds_who_knows(void **)
 {
 	static const struct row begin = {
 		"begins", PROG_UPLINK, UP0, CLIENT_SYN(8081), TC_ACT_REDIRECT, .out = AT_TASK
@@ -283,7 +279,6 @@ static void every_phase_finds_who_knows(void **state)
 	char pin[128], dir[128];
 	struct ebpf *old = e;
 
-	(void)state;
 	pin_path(pin, "");
 	pin_path(dir, "maps_test");
 	struct ebpf_config c = config_of(pin);
@@ -319,7 +314,7 @@ static void every_phase_finds_who_knows(void **state)
 }
 
 /* The daemon is killed between the switch and the last copy: the next start copies the rest. */
-static void a_hand_over_cut_short_is_finished(void **state)
+static void a_hand_over_cut_short_is_finished(void **)
 {
 	static const struct row begin[] = { { "begins", PROG_UPLINK, UP0, CLIENT_SYN(8081), TC_ACT_REDIRECT },
 		                            { "is open", PROG_UPLINK, UP0, CLIENT_ACK(8081), TC_ACT_REDIRECT } };
@@ -327,7 +322,6 @@ static void a_hand_over_cut_short_is_finished(void **state)
 	char own[128], other[128], pin[128], name[32];
 	struct ip_addr t1 = ip_of("10.0.0.11");
 
-	(void)state;
 	snprintf(name, sizeof(name), "maps%d", ABI_LAYOUT);
 	pin_path(own, name);
 	pin_path(other, "maps9998");
@@ -347,7 +341,7 @@ static void a_hand_over_cut_short_is_finished(void **state)
 }
 
 /* A new daemon attaches its tasks before it has their rules. */
-static void rules_hold_until_the_new_daemon_knows_them(void **state)
+static void rules_hold_until_the_new_daemon_knows_them(void **)
 {
 #define CALL                                                                                                           \
 	{                                                                                                              \
@@ -360,7 +354,6 @@ static void rules_hold_until_the_new_daemon_knows_them(void **state)
 	struct ebpf_endpoint mine = { .vni = VNI, .ip = ip_of("10.0.1.11"), .local = true, .who = 50 };
 	struct ebpf_policy nobody = { .own = 50, .from = true };
 
-	(void)state;
 	OK(ebpf_set_endpoint(e, &mine, &err));
 	OK(ebpf_set_policy(e, &nobody, &err));
 	run_row(&denied);
@@ -386,7 +379,7 @@ static int pinned(const char *map)
 }
 
 /* The client calls two addresses from one port, so the task sees another port of the second connection. */
-static void a_connection_with_another_port_goes_on(void **state)
+static void a_connection_with_another_port_goes_on(void **)
 {
 #define SECOND(flags)                                                                                                  \
 	{                                                                                                              \
@@ -408,7 +401,6 @@ static void a_connection_with_another_port_goes_on(void **state)
 		                      .pport = htons(5100),
 		                      .proto = TCP };
 
-	(void)state;
 	set_nodes();
 	set_tables();
 	set_port(8091, 21, false);
@@ -422,13 +414,12 @@ static void a_connection_with_another_port_goes_on(void **state)
 }
 
 /* Programs run for seconds before the new daemon sets anything. */
-static void settings_hold_until_the_new_daemon_knows_them(void **state)
+static void settings_hold_until_the_new_daemon_knows_them(void **)
 {
 	static const struct row banned = { "is banned", PROG_UPLINK, UP0, CLIENT_SYN(8081), DROPS(BANNED) };
 	struct ban_change on = { .on = true };
 	struct bans change = { .changes = { &on, 1, 1 } };
 
-	(void)state;
 	OK(ban_parse(CLIENT, &on.ban, &err));
 	OK(ebpf_set_bans(e, &change, &err));
 	ebpf_set_tunnel_mtu(e, 1350);
@@ -446,10 +437,8 @@ static void settings_hold_until_the_new_daemon_knows_them(void **state)
 	assert_memory_equal(e->runtime, &before, offsetof(struct abi_runtime, handed_over_ns));
 }
 
-static void count_entry(void *n, const void *key, const void *value)
+static void count_entry(void *n, const void *, const void *)
 {
-	(void)key;
-	(void)value;
 	++*(size_t *)n;
 }
 
@@ -472,14 +461,13 @@ static size_t entries_of(const char *dir, const char *name, bool add)
 }
 
 /* A new table has to be copied too, or to be named here. */
-static void every_table_is_copied(void **state)
+static void every_table_is_copied(void **)
 {
 	/* XDP and traces rest during a hand-over. The next packets fill the others again. */
 	static const char begin_empty[] = " links watched callers6 fragments6 shortcuts refusals ";
 	char own[128], other[128], pin[128], name[32];
 	struct str_list tables = { 0 };
 
-	(void)state;
 	snprintf(name, sizeof(name), "maps%d", ABI_LAYOUT);
 	pin_path(own, name);
 	pin_path(other, "maps9999");
@@ -507,12 +495,11 @@ static void every_table_is_copied(void **state)
 }
 
 /* The tables of backends get their first segment with the first service. */
-static void a_node_that_never_had_a_service_is_taken_over(void **state)
+static void a_node_that_never_had_a_service_is_taken_over(void **)
 {
 	static const char *const segmented[] = { "backends", "backend_stats", "slots" };
 	struct abi_addr node;
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(segmented); i++) {
 		CLEAN_CLOSE int fd = pinned(segmented[i]);
 		assert_int_equal(bpf_map_delete_elem(fd, &(uint32_t){ 0 }), 0);

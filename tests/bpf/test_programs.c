@@ -36,7 +36,7 @@
  * Truncated packets of every kind do no damage, and none is forwarded with an incomplete header. (In a test run the
  * kernel accepts no IPv4 frame shorter than its fixed header.)
  */
-static void cut_short(void **state)
+static void cut_short(void **)
 {
 	static const struct pk kinds[] = {
 		{ C(8081), .proto = TCP, .tcp = SYN },
@@ -52,7 +52,6 @@ static void cut_short(void **state)
 		{ "vxlan", PROG_VXLAN, VX, .vni = INGRESS_VNI, .from = N2 },
 	};
 
-	(void)state;
 	for (size_t k = 0; k < ARRAY_SIZE(kinds); k++)
 		for (size_t p = 0; p < ARRAY_SIZE(progs); p++)
 			for (size_t cut = ETH_HLEN + 20; cut < 62; cut++) {
@@ -67,11 +66,10 @@ static void cut_short(void **state)
 			}
 }
 
-static void metrics(void **state)
+static void metrics(void **)
 {
 	struct dp_stats st = {};
 
-	(void)state;
 	ebpf_stats(e, &st);
 	assert_int_equal(st.drops.n, DROP_MAX);
 	assert_string_equal(st.drops.v[DROP_SPOOF].id, "spoof");

@@ -7,17 +7,14 @@
 
 static const struct ip_addr address = { { [10] = 0xff, 0xff, 192, 0, 2, 50 } };
 
-static bool on_probe(void *arg, const struct contact_config *to)
+static bool on_probe(void *, const struct contact_config *)
 {
-	(void)arg;
-	(void)to;
 	return true;
 }
 
-static void on_send(void *arg, const struct contact_config *to, const uint8_t *p, size_t n)
+static void on_send(void *, const struct contact_config *to, const uint8_t *p, size_t n)
 {
 	struct heartbeat h;
-	(void)arg;
 	if (n > HEARTBEAT_MAX || !heartbeat_decode(p, n, &h) || !heartbeat_is_signed(p, n, to->secret))
 		abort();
 }

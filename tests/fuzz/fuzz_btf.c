@@ -15,11 +15,8 @@
 #define SIZE_MAX_TRIED 4096
 #define TYPES_MAX 24
 
-static int silent(enum libbpf_print_level level, const char *fmt, va_list ap)
+static int silent(enum libbpf_print_level, const char *, va_list)
 {
-	(void)level;
-	(void)fmt;
-	(void)ap;
 	return 0;
 }
 

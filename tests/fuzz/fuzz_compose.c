@@ -9,9 +9,8 @@
 
 #include "tests/support/compose.h"
 
-static const char *fuzz_variable(void *arg, const char *name)
+static const char *fuzz_variable(void *, const char *name)
 {
-	(void)arg;
 	return !strcmp(name, "A")   ? "1"
 	       : !strcmp(name, "E") ? ""
 	       : !strcmp(name, "L") ? "a long value: with, [signs]"
@@ -32,9 +31,8 @@ static struct compose_file cut_at(const uint8_t *data, size_t *size, const char 
 }
 
 /* The contents of any other file are its name. */
-static int fuzz_read(void *arg, const char *path, size_t max, struct buf *out, struct mesh_err *err)
+static int fuzz_read(void *, const char *path, size_t max, struct buf *out, struct mesh_err *err)
 {
-	(void)arg;
 	if (strstr(path, "gone"))
 		return mesh_fail(err, -ENOENT, "open %.100s", path);
 	const struct compose_file *f = strstr(path, ".yml") ? &named_file : strstr(path, "/.env") ? &named_env : NULL;

@@ -7,17 +7,15 @@
 #include "base/core/mem.h"
 #include "control/meshd/config/config_file.h"
 
-static int is_same(void *value, const struct config_line *line, struct mesh_err *err)
+static int is_same(void *value, const struct config_line *line, struct mesh_err *)
 {
-	(void)err;
 	assert(!strcmp(line->name, "a") && !strcmp(line->value, value));
 	return 0;
 }
 
-static int read_back(void *arg, const struct config_line *line, struct mesh_err *err)
+static int read_back(void *, const struct config_line *line, struct mesh_err *err)
 {
 	struct buf again = { 0 };
-	(void)arg;
 	assert(strlen(line->value) <= strlen(line->verbatim) && !strpbrk(line->verbatim, "\r\n"));
 	if (!strchr(line->value, '"')) {
 		buf_printf(&again, "a = \"%s\" # b", line->value);

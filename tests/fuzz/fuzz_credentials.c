@@ -38,9 +38,8 @@ static void check_whole(const uint8_t *p, size_t n, enum credentials_syntax synt
 	}
 }
 
-static const char *no_variable(void *arg, const char *name)
+static const char *no_variable(void *, const char *)
 {
-	(void)arg, (void)name;
 	return NULL;
 }
 

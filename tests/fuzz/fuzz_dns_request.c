@@ -16,9 +16,8 @@ static void need_word(const char *text, size_t size)
 			abort();
 }
 
-static bool is_any(void *arg, const task_id *task)
+static bool is_any(void *, const task_id *task)
 {
-	(void)arg;
 	need_word(task->s, sizeof(task->s));
 	return true;
 }

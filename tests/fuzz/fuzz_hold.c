@@ -7,9 +7,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 
-static bool every_second(void *arg, uint64_t service)
+static bool every_second(void *, uint64_t service)
 {
-	(void)arg;
 	return service & 1;
 }
 

@@ -8,17 +8,15 @@
 static unsigned long accepted;
 
 /* The seeds "signed-*" have the secret of "blog". GitLab's token stays right when the body changes. */
-static const char *secret_of(void *arg, const char *stack)
+static const char *secret_of(void *, const char *stack)
 {
-	(void)arg;
 	if (starts_with(stack, "blog"))
 		return "sesame";
 	return streq(stack, "shop") ? "no input knows this" : NULL;
 }
 
-static bool pushed(void *arg, const char *stack)
+static bool pushed(void *, const char *stack)
 {
-	(void)arg;
 	if (!starts_with(stack, "blog"))
 		abort();
 	accepted++;
@@ -61,15 +59,13 @@ static void pushes(const uint8_t *p, size_t n)
 	door_push_fini(&push);
 }
 
-static void metrics(void *arg, struct buf *out)
+static void metrics(void *, struct buf *out)
 {
-	(void)arg;
 	buf_puts(out, "mesh_up 1\n");
 }
 
-static bool health(void *arg, unsigned port, struct buf *out)
+static bool health(void *, unsigned port, struct buf *)
 {
-	(void)arg, (void)out;
 	return port % 2;
 }
 

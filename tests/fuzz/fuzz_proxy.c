@@ -73,9 +73,8 @@ static void check_backends(struct door_want *w)
 	buf_fini(&text);
 }
 
-static void on_passed(void *arg, const char *task, uint32_t port)
+static void on_passed(void *, const char *task, uint32_t port)
 {
-	(void)arg;
 	if (!mesh_id_valid(task) || !port)
 		abort();
 }

@@ -15,9 +15,8 @@
 #define OPENED "services: {web: {image: 'web:1', environment: [A=1], ports: ['80:80']}, db: {image: db}}"
 
 /* An edit names no files by flags. */
-const struct str_list *flag_list(const struct cli *c, const char *name)
+const struct str_list *flag_list(const struct cli *, const char *)
 {
-	(void)c, (void)name;
 	abort();
 }
 

@@ -14,15 +14,13 @@
 #include "cli/traefik/traefik.c"
 #include "cli/traefik/words.c"
 
-static const char *fuzz_variable(void *arg, const char *name)
+static const char *fuzz_variable(void *, const char *)
 {
-	(void)arg, (void)name;
 	return NULL;
 }
 
-static int fuzz_read(void *arg, const char *path, size_t max, struct buf *out, struct mesh_err *err)
+static int fuzz_read(void *arg, const char *path, size_t, struct buf *out, struct mesh_err *err)
 {
-	(void)max;
 	buf_puts(out, arg);
 	return strstr(path, ".yml") ? 0 : mesh_fail(err, MESH_E_INVALID, "no file");
 }

@@ -22,11 +22,10 @@ static void mutate(const uint8_t *seed, size_t n, struct mesh_rng *rng)
 	}
 }
 
-static void test_corpus(void **state)
+static void test_corpus(void **)
 {
 	struct mesh_rng rng;
 	int files = 0;
-	(void)state;
 	mesh_rng_seed(&rng, 1);
 	DIR *d = opendir(CORPUS);
 	assert_non_null(d);

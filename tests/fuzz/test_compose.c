@@ -2,15 +2,13 @@
 #include "tests/fuzz/fuzz_compose.c"
 #include "tests/fuzz/replay.h"
 
-static void corpus_is_survived(void **state)
+static void corpus_is_survived(void **)
 {
-	(void)state;
 	assert_true(replay_corpus("tests/fuzz/corpus/compose", 300) >= 20);
 }
 
-static void peoples_files_are_survived(void **state)
+static void peoples_files_are_survived(void **)
 {
-	(void)state;
 	assert_true(replay_corpus("tests/golden/compose/seeds", 300) >= 6);
 }
 

@@ -4,9 +4,8 @@
 
 #define CORPUS "tests/fuzz/corpus/httpd"
 
-static void test_seeds_pass_each_kind_of_signature(void **state)
+static void test_seeds_pass_each_kind_of_signature(void **)
 {
-	(void)state;
 	accepted = 0;
 	replay_file(CORPUS "/signed-github", 0);
 	replay_file(CORPUS "/signed-gitea", 0);
@@ -14,9 +13,8 @@ static void test_seeds_pass_each_kind_of_signature(void **state)
 	assert_int_equal(accepted, 3);
 }
 
-static void test_corpus_is_survived(void **state)
+static void test_corpus_is_survived(void **)
 {
-	(void)state;
 	assert_true(replay_corpus(CORPUS, 2000) >= 9);
 }
 

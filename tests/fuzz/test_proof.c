@@ -2,9 +2,8 @@
 #include "tests/fuzz/fuzz_proof.c"
 #include "tests/fuzz/replay.h"
 
-static void corpus_is_survived_and_gets_past_the_signatures(void **state)
+static void corpus_is_survived_and_gets_past_the_signatures(void **)
 {
-	(void)state;
 	assert_true(replay_corpus("tests/fuzz/corpus/proof", 1500) >= 4);
 	for (enum use use = CERTIFICATE; use < USES; use++)
 		assert_true(passed[use]);

@@ -78,36 +78,32 @@ static void round_trip(const char *name, const struct schema *s)
 	json_decref(j);
 }
 
-static void services(void **state)
+static void services(void **)
 {
 	static const char *const names[] = { "service_web.json",           "service_updated.json",
 		                             "service_published.json",     "service_global.json",
 		                             "service_replicatedjob.json", "service_globaljob.json" };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(names); i++)
 		round_trip(names[i], &md_service_schema);
 }
 
-static void nodes(void **state)
+static void nodes(void **)
 {
-	(void)state;
 	round_trip("node_manager.json", &md_node_schema);
 	round_trip("node_worker.json", &md_node_schema);
 }
 
-static void secrets_and_configs(void **state)
+static void secrets_and_configs(void **)
 {
-	(void)state;
 	round_trip("secret.json", &md_secret_schema);
 	round_trip("config.json", &md_config_schema);
 }
 
-static void the_cluster(void **state)
+static void the_cluster(void **)
 {
 	struct jw w = { 0 };
 	json_t *j = load("cluster.json");
 	struct md_cluster *c = read_object(&md_cluster_schema, j, NULL);
-	(void)state;
 	const json_t *tokens = json_object_get(j, "JoinTokens");
 	str_set(&c->tokens.worker, json_string_value(json_object_get(tokens, "Worker")));
 	str_set(&c->tokens.manager, json_string_value(json_object_get(tokens, "Manager")));
@@ -162,11 +158,10 @@ static void forget_network_meta(json_t *task)
 	}
 }
 
-static void tasks(void **state)
+static void tasks(void **)
 {
 	static const char *const names[] = { "task_web.json", "task_rejected.json", "task_job.json" };
 	struct store *s = store_with_network();
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
 		struct jw w = { 0 };
 		json_t *j = load(names[i]), *got;
@@ -215,9 +210,8 @@ static bool names_its_predecessor(enum md_node_state state)
 	return named;
 }
 
-static void no_task_waits_for_one_on_a_lost_node(void **state)
+static void no_task_waits_for_one_on_a_lost_node(void **)
 {
-	(void)state;
 	assert_true(names_its_predecessor(MD_NODE_READY));
 	assert_false(names_its_predecessor(MD_NODE_DOWN));
 }
@@ -312,11 +306,10 @@ static void check_request(const char *file)
 	json_decref(got);
 }
 
-static void requests(void **state)
+static void requests(void **)
 {
 	DIR *d = opendir(DIR_NAME "/requests");
 	int n = 0;
-	(void)state;
 	assert_non_null(d);
 	for (struct dirent *e; (e = readdir(d));) {
 		if (!schema_of(e->d_name))

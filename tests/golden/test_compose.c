@@ -25,9 +25,8 @@
 
 static json_t *variables;
 
-static const char *get_variable(void *arg, const char *name)
+static const char *get_variable(void *, const char *name)
 {
-	(void)arg;
 	return json_string_value(json_object_get(variables, name));
 }
 
@@ -44,11 +43,10 @@ static bool slurp(const char *path, struct buf *out)
 	return true;
 }
 
-static int read_file(void *arg, const char *path, size_t max, struct buf *out, struct mesh_err *err)
+static int read_file(void *, const char *path, size_t max, struct buf *out, struct mesh_err *err)
 {
 	char real[400];
 
-	(void)arg;
 	assert_true(max > 0);
 	assert_true(strncmp(path, "/dir/", 5) == 0);
 	snprintf(real, sizeof(real), DIR_NAME "/files/%s", path + 5);
@@ -267,61 +265,52 @@ static void golden(const char *name)
 	json_decref(g.base);
 }
 
-static void keys(void **state)
+static void keys(void **)
 {
-	(void)state;
 	golden("keys");
 }
 
-static void language(void **state)
+static void language(void **)
 {
-	(void)state;
 	golden("language");
 }
 
-static void merging(void **state)
+static void merging(void **)
 {
-	(void)state;
 	golden("merge");
 }
 
-static void beyond(void **state)
+static void beyond(void **)
 {
-	(void)state;
 	golden("beyond");
 }
 
-static void restrictions(void **state)
+static void restrictions(void **)
 {
-	(void)state;
 	golden("restrictions");
 }
 
-static void forms(void **state)
+static void forms(void **)
 {
-	(void)state;
 	golden("forms");
 }
 
-static void imports(void **state)
+static void imports(void **)
 {
-	(void)state;
 	golden("imports");
 }
 
-static void errors(void **state)
+static void errors(void **)
 {
-	(void)state;
 	golden("errors");
 }
 
-static void seeds(void **state)
+static void seeds(void **)
 {
 	static const char *const names[] = { "prod", "coupon", "front", "web", "api", "dailylog" };
 	struct golden g = { 0 };
 	struct buf want = { 0 };
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
 		struct buf text = { 0 };
 		CLEAN_FREE char *path = xasprintf(DIR_NAME "/seeds/%s.yml", names[i]);
@@ -381,11 +370,10 @@ static void expect_refused(const char *what, struct buf *text, const char *words
 	buf_clear(text);
 }
 
-static void hostile(void **state)
+static void hostile(void **)
 {
 	struct buf t = { 0 };
 
-	(void)state;
 	take_variables((char[]){ "" });
 	buf_puts(&t, "x-a: &a [1,1,1,1,1,1,1,1,1]\n");
 	for (char k = 'b'; k <= 'k'; k++)

@@ -13,9 +13,8 @@
 
 #define DIR "tests/golden/oci"
 
-static uint64_t no_limit(int resource)
+static uint64_t no_limit(int)
 {
-	(void)resource;
 	return 20000;
 }
 
@@ -29,10 +28,8 @@ static const struct oci_host machine = { .caps = 0x1fffeffffff, /* all but SYS_R
 	                                 .net_sysctls = true,
 	                                 .rlimit_hard = no_limit };
 
-static int volume(void *arg, const struct md_mount *m, struct oci_volume *out, struct mesh_err *err)
+static int volume(void *, const struct md_mount *m, struct oci_volume *out, struct mesh_err *)
 {
-	(void)arg;
-	(void)err;
 	if (!strcmp(m->source, "bound")) {
 		strcpy(out->path, "/srv/shared");
 		out->must_exist = true;
@@ -130,19 +127,17 @@ static void expect(struct gold *g, const char *name)
 	buf_fini(&b);
 }
 
-static void test_plain(void **state)
+static void test_plain(void **)
 {
 	struct gold g;
-	(void)state;
 	begin(&g);
 	expect(&g, "plain");
 	done(&g);
 }
 
-static void test_everything(void **state)
+static void test_everything(void **)
 {
 	struct gold g;
-	(void)state;
 	begin(&g);
 	struct md_container_spec *c = g.task->spec.container;
 	strs_add(&c->command, "/bin/app");
@@ -198,7 +193,7 @@ static void test_everything(void **state)
 }
 
 /* /etc/hosts after its first six lines, and all of resolv.conf. */
-static void test_hosts_and_resolv_conf(void **state)
+static void test_hosts_and_resolv_conf(void **)
 {
 	static const char machine_conf[] = "# by hand\nnameserver 192.0.2.1\nsearch old\nsearch corp.example lan\r\n"
 					   "options edns0 trust-ad\n";
@@ -218,7 +213,6 @@ static void test_hosts_and_resolv_conf(void **state)
 		{ "db", NULL, "own.example", NULL, machine_conf, false, "10.0.2.7\tdb\n10.0.3.7\tdb\n",
 		  "search own.example\nnameserver 127.0.0.11\noptions edns0 trust-ad ndots:0\n" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
 		struct gold g;
 		struct oci_out out;
@@ -250,7 +244,7 @@ static void test_hosts_and_resolv_conf(void **state)
 }
 
 /* The host name, and what /etc/hosts and the kernel say of it, with a domain and on the host's network. */
-static void test_domain_and_host_network(void **state)
+static void test_domain_and_host_network(void **)
 {
 	static const struct {
 		const char *domain, *network, *extra, *machine, *hosts, *name;
@@ -261,7 +255,6 @@ static void test_domain_and_host_network(void **state)
 		{ NULL, "host", "192.0.2.9 a", "127.0.0.1 me\n", "192.0.2.9\ta\n127.0.0.1 me\n", "h1" },
 		{ NULL, "host", "192.0.2.9 a", NULL, "192.0.2.9\ta\n", "h1" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
 		struct gold g;
 		struct oci_out out;
@@ -287,7 +280,7 @@ static void test_domain_and_host_network(void **state)
 }
 
 /* The engine's socket is replaced by the node's own API, whatever form its path has. Other files are not. */
-static void test_engine_socket(void **state)
+static void test_engine_socket(void **)
 {
 	static const struct {
 		const char *source, *own, *mounted;
@@ -299,7 +292,6 @@ static void test_engine_socket(void **state)
 		{ "/run/docker.sock.d", "/run/mesh/mesh.sock", "/run/docker.sock.d" },
 		{ "/srv/run/docker.sock", "/run/mesh/mesh.sock", "/srv/run/docker.sock" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
 		struct gold g;
 		struct oci_out out;
@@ -321,12 +313,11 @@ static void test_engine_socket(void **state)
 }
 
 /* entrypoint: [""] removes the image's; the command is then the whole command line. */
-static void test_entrypoint_reset(void **state)
+static void test_entrypoint_reset(void **)
 {
 	struct gold g;
 	struct oci_out out;
 	struct mesh_err err = { 0 };
-	(void)state;
 	begin(&g);
 	strs_add(&g.task->spec.container->command, "");
 	strs_add(&g.task->spec.container->args, "sleep");
@@ -338,18 +329,17 @@ static void test_entrypoint_reset(void **state)
 }
 
 /* Read-only mounts include all mounts below them if the kernel supports it and the user has not chosen otherwise. */
-static void test_read_only_files(void **state)
+static void test_read_only_files(void **)
 {
 	char *json = xstrdup("{\"mounts\":[{\"source\":\"/etc/passwd\",\"options\":[\"rbind\",\"rro\"]},"
 	                     "{\"source\":\"/etc\",\"options\":[\"rbind\",\"rro\"]}]}");
-	(void)state;
 	oci_read_only_files(&json);
 	assert_string_equal(json, "{\"mounts\":[{\"source\":\"/etc/passwd\",\"options\":[\"rbind\",\"ro\"]},"
 	                          "{\"source\":\"/etc\",\"options\":[\"rbind\",\"rro\"]}]}");
 	free(json);
 }
 
-static void test_read_only_mounts(void **state)
+static void test_read_only_mounts(void **)
 {
 	static const struct {
 		bool can;
@@ -362,7 +352,6 @@ static void test_read_only_mounts(void **state)
 		{ true, { .non_recursive = true }, "[\"bind\",\"private\",\"ro\"]" },
 		{ false, { .read_only_force_recursive = true }, "[\"rbind\",\"rprivate\",\"rro\"]" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
 		struct gold g;
 		struct oci_out out;
@@ -384,7 +373,7 @@ static void test_read_only_mounts(void **state)
 	}
 }
 
-static void test_apparmor(void **state)
+static void test_apparmor(void **)
 {
 	static const struct {
 		bool has, privileged;
@@ -396,7 +385,6 @@ static void test_apparmor(void **state)
 		{ true, false, "disabled", "unconfined" },
 		{ true, true, NULL, "unconfined" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
 		struct md_apparmor mode = { (char *)(uintptr_t)table[i].mode };
 		struct md_privileges p = { .apparmor = table[i].mode ? &mode : NULL };
@@ -409,10 +397,9 @@ static void test_apparmor(void **state)
 	}
 }
 
-static void test_host_network(void **state)
+static void test_host_network(void **)
 {
 	struct gold g;
-	(void)state;
 	begin(&g);
 	g.in.host_network = true;
 	expect(&g, "host_network");
@@ -428,10 +415,9 @@ static void refuse(struct gold *g, const char *words)
 	done(g);
 }
 
-static void test_refusals(void **state)
+static void test_refusals(void **)
 {
 	struct gold g;
-	(void)state;
 	begin(&g);
 	strs_clear(&g.image.entrypoint);
 	strs_clear(&g.image.cmd);
@@ -468,7 +454,7 @@ static void test_refusals(void **state)
 	refuse(&g, "mounts of type \"npipe\" are not supported on this node");
 }
 
-static void test_seccomp(void **state)
+static void test_seccomp(void **)
 {
 	static const char profile[] =
 		"{\"defaultAction\":\"SCMP_ACT_ERRNO\",\"syscalls\":["
@@ -476,7 +462,6 @@ static void test_seccomp(void **state)
 		"{\"names\":[\"mount\"],\"action\":\"SCMP_ACT_ALLOW\",\"includes\":{\"caps\":[\"CAP_SYS_ADMIN\"]}},"
 		"{\"names\":[\"clone\"],\"action\":\"SCMP_ACT_ALLOW\",\"excludes\":{\"caps\":[\"CAP_SYS_ADMIN\"]}},"
 		"{\"names\":[\"odd\"],\"action\":\"SCMP_ACT_ALLOW\",\"includes\":{\"arches\":[\"vax\"]}}]}";
-	(void)state;
 	for (int admin = 0; admin < 2; admin++) {
 		json_t *in = json_loads(profile, 0, NULL);
 		json_t *out = oci_seccomp_convert(in, admin ? 1ull << oci_cap_parse("SYS_ADMIN") : 0, NULL);
@@ -499,11 +484,10 @@ static const char *annotation_of(const char *path, json_t **config)
 }
 
 /* The filter that the runtime compiled for one task is added to the configuration of the next. */
-static void test_compiled_seccomp(void **state)
+static void test_compiled_seccomp(void **)
 {
 	char filter[] = "/tmp/mesh-filter-XXXXXX", config[] = "/tmp/mesh-config-XXXXXX";
 	const uint64_t caps = 1ull << oci_cap_parse("CHOWN");
-	(void)state;
 	json_t *profile = oci_seccomp_default(caps), *c;
 	if (!profile)
 		skip(); /* the host has no profile */
@@ -528,12 +512,11 @@ static void test_compiled_seccomp(void **state)
 }
 
 /* An earlier release has stored these texts. */
-static void test_no_line_is_added(void **state)
+static void test_no_line_is_added(void **)
 {
 	struct gold g;
 	struct oci_out out;
 	struct oci_joined joined = { 0 };
-	(void)state;
 	begin(&g);
 	struct md_container_spec *c = g.task->spec.container;
 	str_set(&c->hostname, "{{.Node.Hostname}}");

@@ -66,9 +66,8 @@ static void report_load(const struct machine *mc)
 	sch_clear(&wire_loads_schema, &all);
 }
 
-static void on_second(void *arg, uint64_t n)
+static void on_second(void *, uint64_t)
 {
-	(void)arg, (void)n;
 	if (over)
 		return;
 	later(NULL, SEC, on_second, NULL, 0);

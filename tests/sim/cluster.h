@@ -17,17 +17,15 @@ static struct machine *leader(void)
 	return NULL;
 }
 
-static void start_others(void *arg, uint64_t n)
+static void start_others(void *, uint64_t)
 {
-	(void)arg, (void)n;
 	for (int i = 1; i < n_machines; i++)
 		daemon_start(&machines[i], resume);
 }
 
-static void on_formed(void *arg, int code, const char *text, const struct mesh_err *err)
+static void on_formed(void *arg, int code, const char *, const struct mesh_err *err)
 {
 	struct daemon *d = arg;
-	(void)text;
 	CHECK(!code, "the first commit: %s", mesh_err_text(err, code));
 	d->m.session = session_open(&d->m);
 	later(NULL, 0, start_others, NULL, 0);
@@ -68,10 +66,9 @@ static void put_first_objects(struct daemon *d, struct store_tx *tx, uint64_t ma
 
 static uint64_t managers_wanted;
 
-static void form(void *arg, uint64_t n)
+static void form(void *arg, uint64_t)
 {
 	struct daemon *d = arg;
-	(void)n;
 	CHECK(manager_leads(d->m.manager), "the first manager does not lead");
 	struct store_tx *tx = store_tx_new(manager_store(d->m.manager), clock_wall_ns());
 	put_first_objects(d, tx, managers_wanted);

@@ -9,9 +9,8 @@
 
 static uint64_t losses, clones;
 
-static void heal(void *arg, uint64_t n)
+static void heal(void *, uint64_t)
 {
-	(void)arg, (void)n;
 	memset(links.cut, 0, sizeof(links.cut));
 	tell("the network is whole");
 	links_changed();
@@ -36,10 +35,9 @@ static void cut(void)
 	later(NULL, ns, heal, NULL, 0);
 }
 
-static void power_on(void *arg, uint64_t n)
+static void power_on(void *arg, uint64_t)
 {
 	struct machine *mc = arg;
-	(void)n;
 	if (!mc->d && !over)
 		machine_on(mc);
 }
@@ -92,10 +90,9 @@ static void lose_log(struct machine *mc, enum loss how)
 	losses++;
 }
 
-SIM_UNUSED static void on_loss(void *arg, uint64_t n)
+SIM_UNUSED static void on_loss(void *, uint64_t)
 {
 	struct machine *mc = &machines[below((uint64_t)n_machines)];
-	(void)arg, (void)n;
 	if (calm)
 		return;
 	later(NULL, (int64_t)below(2 * SEC), on_loss, NULL, 0);
@@ -111,10 +108,9 @@ SIM_UNUSED static void on_loss(void *arg, uint64_t n)
 	later(NULL, 100 * MS + (int64_t)below(2 * SEC), power_on, mc, 0);
 }
 
-static void clock_right(void *arg, uint64_t n)
+static void clock_right(void *arg, uint64_t)
 {
 	struct machine *mc = arg;
-	(void)n;
 	mc->skew = 0;
 	tell("the clock of %s is right", mc->name);
 }
@@ -234,20 +230,18 @@ static void fault(void)
 	}
 }
 
-SIM_UNUSED static void on_fault(void *arg, uint64_t n)
+SIM_UNUSED static void on_fault(void *, uint64_t)
 {
-	(void)arg, (void)n;
 	if (calm)
 		return;
 	fault();
 	later(NULL, (int64_t)below(2 * SEC), on_fault, NULL, 0);
 }
 
-SIM_UNUSED static void on_order(void *arg, uint64_t n)
+SIM_UNUSED static void on_order(void *, uint64_t)
 {
 	static const enum order_kind often[] = { READ,   READ,   WRITE, WRITE, WRITE, WRITE,        SERVICE, SCALE,
 		                                 UPDATE, UPDATE, SCALE, ROLE,  ROLE,  AVAILABILITY, REMOVE,  WRITE };
-	(void)arg, (void)n;
 	if (calm)
 		return;
 	give_order(often[below(ARRAY_SIZE(often))]);

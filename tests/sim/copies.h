@@ -189,11 +189,10 @@ static const char *pass_step(struct pass *p, const struct wire_move *m)
 	return p->steps-- ? NULL : pass_end(p, m);
 }
 
-static void on_pass(void *arg, uint64_t n)
+static void on_pass(void *arg, uint64_t)
 {
 	struct pass *p = arg;
 	const struct wire_move *m = p->d->p.dead ? NULL : order_of(p->d->mc->host, &p->report);
-	(void)n;
 	if (!m || over || p->dropped)
 		return;
 	p->report.error = (char *)(uintptr_t)pass_step(p, m);

@@ -80,9 +80,8 @@ static void write_record(struct disk *d, const uint8_t *r)
 
 /* ---- wal.h ---- */
 
-bool wal_sealed(const char *dir)
+bool wal_sealed(const char *)
 {
-	(void)dir;
 	return false;
 }
 
@@ -94,12 +93,11 @@ static void snapshot_copy(struct wal_snapshot *to, const struct wal_snapshot *s)
 	buf_put(&to->data, s->data.data, s->data.len);
 }
 
-int wal_open(const char *dir, uint64_t cluster, const struct seal_key *key, struct wal **out, struct wal_content *c,
-             struct mesh_err *err)
+int wal_open(const char *, uint64_t, const struct seal_key *, struct wal **out, struct wal_content *c,
+             struct mesh_err *)
 {
 	struct disk *d = &disks[sim.running->host];
 	struct wal *w = *out = XNEW(struct wal);
-	(void)dir, (void)cluster, (void)key, (void)err;
 	*w = (struct wal){ d, sim.running };
 	*c = (struct wal_content){ .term = d->term, .vote = d->vote, .empty = !d->used };
 	d->used = true;
@@ -134,9 +132,8 @@ struct wal_end wal_end(const struct wal *w)
 	return (struct wal_end){ d->batch, d->base + d->log.len, d->term, d->vote };
 }
 
-int wal_write(struct wal *w, struct wal_batch *b, struct mesh_err *err)
+int wal_write(struct wal *w, struct wal_batch *b, struct mesh_err *)
 {
-	(void)err;
 	w->disk->batch += !w->p->dead;
 	for (size_t at = 0; !w->p->dead && at < b->b.len;) {
 		const uint8_t *r = b->b.data + at;
@@ -146,9 +143,8 @@ int wal_write(struct wal *w, struct wal_batch *b, struct mesh_err *err)
 	return 0;
 }
 
-int wal_snapshot_write(struct wal *w, const struct wal_snapshot *s, struct mesh_err *err)
+int wal_snapshot_write(struct wal *w, const struct wal_snapshot *s, struct mesh_err *)
 {
-	(void)err;
 	if (!w->p->dead && s->index > w->disk->snap.index)
 		snapshot_copy(&w->disk->snap, s);
 	return 0;
@@ -175,30 +171,26 @@ int wal_snapshot_read(struct wal *w, uint64_t index, uint64_t offset, void *p, s
 	return 0;
 }
 
-bool wal_spare_wanted(const struct wal *w)
+bool wal_spare_wanted(const struct wal *)
 {
-	(void)w;
 	return false;
 }
 
-int64_t wal_sync_ns(const struct wal *w)
+int64_t wal_sync_ns(const struct wal *)
 {
-	(void)w;
 	return 0;
 }
 
 /* ---- mark.h ---- */
 
-struct raft_mark raft_mark_read(const char *dir)
+struct raft_mark raft_mark_read(const char *)
 {
-	(void)dir;
 	return marks[sim.running->host].cached;
 }
 
-int raft_mark_write(const char *dir, int *fd, const struct raft_mark *m, bool sync, struct mesh_err *err)
+int raft_mark_write(const char *, int *fd, const struct raft_mark *m, bool sync, struct mesh_err *)
 {
 	int host = sim.running->host;
-	(void)dir, (void)err;
 	if (sim.running->dead)
 		return 0;
 	marks[host].cached = *m;
@@ -242,17 +234,15 @@ static void written(void *arg, uint64_t host)
 	w->done(w, 0);
 }
 
-static void work_done(void *arg, uint64_t n)
+static void work_done(void *arg, uint64_t)
 {
 	struct work *w = arg;
-	(void)n;
 	w->done(w, 0);
 }
 
-static void work_due(void *arg, uint64_t n)
+static void work_due(void *arg, uint64_t)
 {
 	struct work *w = arg;
-	(void)n;
 	w->run(w);
 	later(process_of(w->ran.loop), (int64_t)below(3 * MS), work_done, w, 0);
 }
@@ -272,9 +262,8 @@ void work_start(uv_loop_t *loop, struct work *w, enum work_queue queue, work_fn 
 }
 
 /* Every request has a thread at once, so none can be taken back. */
-void work_cancel(struct work *w)
+void work_cancel(struct work *)
 {
-	(void)w;
 }
 
 /* The daemon dies now: what it was writing is on the disk, or is not. */

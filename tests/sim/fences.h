@@ -111,9 +111,8 @@ static void probe_missed(const struct machine *mc)
 	}
 }
 
-static void on_probes(void *arg, uint64_t n)
+static void on_probes(void *, uint64_t)
 {
-	(void)arg, (void)n;
 	if (over)
 		return;
 

@@ -83,10 +83,9 @@ static void frame_free(struct frame *f)
 	free(f);
 }
 
-static void conn_ended(void *arg, uint64_t n)
+static void conn_ended(void *arg, uint64_t)
 {
 	struct net_conn *c = arg;
-	(void)n;
 	if (c->state == LINK_ENDED)
 		return;
 	c->state = LINK_ENDED;
@@ -114,10 +113,9 @@ static struct mesh_err reason(int code, const char *text)
 	return err;
 }
 
-static void reset(void *arg, uint64_t n)
+static void reset(void *arg, uint64_t)
 {
 	struct mesh_err err = reason(-ECONNRESET, "connection lost: Connection reset by peer");
-	(void)n;
 	end_soon(arg, latency(), &err);
 }
 
@@ -149,12 +147,11 @@ static void deliver(struct frame *f)
 	frame_free(f);
 }
 
-static void arrive(void *arg, uint64_t n)
+static void arrive(void *arg, uint64_t)
 {
 	struct frame *f = arg;
 	struct net_conn *c = f->to;
 	int from = c->other->p->host, to = c->p->host;
-	(void)n;
 	if (c->p->dead || c->state >= LINK_CLOSING) {
 		frame_free(f);
 		return;
@@ -252,17 +249,15 @@ struct net_conn *net_ref(struct net_conn *c)
 	return c; /* they are kept until the run ends */
 }
 
-void net_unref(struct net_conn *c)
+void net_unref(struct net_conn *)
 {
-	(void)c;
 }
 
 /* ---- beginnings ---- */
 
-static void on_up(void *arg, uint64_t n)
+static void on_up(void *arg, uint64_t)
 {
 	struct net_conn *c = arg;
-	(void)n;
 	if (c->state != LINK_BEGINS || c->p->dead)
 		return;
 	c->state = LINK_OPEN;
@@ -308,21 +303,19 @@ static void called(void *arg, uint64_t at)
 	on_up(s, 0);
 }
 
-static void no_answer(void *arg, uint64_t n)
+static void no_answer(void *arg, uint64_t)
 {
 	struct net_conn *c = arg;
 	struct mesh_err err = reason(MESH_E_TIMEOUT, "timed out after 10 s (connecting)");
-	(void)n;
 	if (c->state == LINK_BEGINS)
 		end_soon(c, 0, &err);
 }
 
-int net_connect(uv_loop_t *loop, struct net_identity *id, const char *host, uint16_t port, const char *expect,
-                const struct net_conn_ops *ops, void *arg, struct net_conn **out, struct mesh_err *err)
+int net_connect(uv_loop_t *loop, struct net_identity *, const char *host, uint16_t port, const char *expect,
+                const struct net_conn_ops *ops, void *arg, struct net_conn **out, struct mesh_err *)
 {
 	struct net_conn *c = *out = conn_new(process_of(loop), ops, arg);
 	unsigned last = 0;
-	(void)id, (void)err;
 	c->progress_ms = uv_now(loop);
 	snprintf(c->expect, sizeof(c->expect), "%s", expect ? expect : "");
 	CHECK(sscanf(host, "10.0.0.%u", &last) == 1 && last && last <= HOSTS_MAX, "a connection to %s", host);
@@ -331,10 +324,9 @@ int net_connect(uv_loop_t *loop, struct net_identity *id, const char *host, uint
 	return 0;
 }
 
-int net_listen(uv_loop_t *loop, struct net_identity *id, const char *addr, net_accept_fn accept, void *arg,
-               struct net_listener **out, struct mesh_err *err)
+int net_listen(uv_loop_t *loop, struct net_identity *, const char *, net_accept_fn accept, void *arg,
+               struct net_listener **out, struct mesh_err *)
 {
-	(void)id, (void)addr, (void)err;
 	*out = keep(XNEW(struct net_listener));
 	**out = (struct net_listener){ accept, arg };
 	links.listener[process_of(loop)->host] = *out;
@@ -351,10 +343,9 @@ void net_listener_close(struct net_listener *l, void (*cb)(void *arg), void *arg
 
 /* ---- the weather ---- */
 
-static void let_through(void *arg, uint64_t n)
+static void let_through(void *arg, uint64_t)
 {
 	struct net_conn *c = arg;
-	(void)n;
 	/* Frames that come meanwhile join the others. */
 	while (c->held.len && !links.cut[c->other->p->host][c->p->host]) {
 		struct frame *f = c->held.data[0];

@@ -139,14 +139,12 @@ int64_t turns_busy(void)
 	return (int64_t)below(10 * MS);
 }
 
-void turn_begin(struct turn_piece *p, const char *kind, const char *what)
+void turn_begin(struct turn_piece *, const char *, const char *)
 {
-	(void)p, (void)kind, (void)what;
 }
 
-void turn_end(struct turn_piece *p)
+void turn_end(struct turn_piece *)
 {
-	(void)p;
 }
 
 /* p NULL: of the world, not of a daemon. */
@@ -288,10 +286,9 @@ int uv_idle_stop(uv_idle_t *h)
 	return 0;
 }
 
-static void handle_closed(void *arg, uint64_t n)
+static void handle_closed(void *arg, uint64_t)
 {
 	uv_handle_t *h = arg;
-	(void)n;
 	h->close_cb(h);
 }
 
@@ -309,9 +306,8 @@ int uv_is_closing(const uv_handle_t *h)
 	return h->flags & HANDLE_CLOSING;
 }
 
-uint64_t uv_now(const uv_loop_t *loop)
+uint64_t uv_now(const uv_loop_t *)
 {
-	(void)loop;
 	return (uint64_t)(sim.now / MS);
 }
 
@@ -325,10 +321,9 @@ struct closing {
 	void *arg;
 };
 
-static void call_back(void *arg, uint64_t n)
+static void call_back(void *arg, uint64_t)
 {
 	struct closing *c = arg;
-	(void)n;
 	c->cb(c->arg);
 }
 

@@ -237,10 +237,9 @@ static struct box *box_new(struct machine *mc, const struct md_task *t)
 	return b;
 }
 
-void agent_assign(struct agent *a, const struct md_task *t, const struct agent_deps *deps)
+void agent_assign(struct agent *a, const struct md_task *t, const struct agent_deps *)
 {
 	struct box *b = map_get(&a->mc->boxes, t->meta.id);
-	(void)deps;
 	if (!b)
 		b = box_new(a->mc, t);
 	if (programs.assign)
@@ -273,9 +272,9 @@ void agent_assign_only(struct agent *a, const char *const *tasks, size_t n)
 }
 
 /* No simulated task is at work. */
-void agent_each_container(struct agent *a, bool all, bool (*fn)(void *arg, const struct agent_container *c), void *arg)
+void agent_each_container(struct agent *, bool, bool (*)(void *arg, const struct agent_container *c), void *arg)
 {
-	(void)a, (void)all, (void)fn, (void)arg;
+	(void)arg;
 }
 
 void agent_survey_volumes(struct agent *a, const struct survey_spec *spec, agent_survey_fn cb, void *arg)
@@ -287,9 +286,8 @@ void agent_survey_volumes(struct agent *a, const struct survey_spec *spec, agent
 	sch_clear(&wire_volumes_schema, &found);
 }
 
-void agent_describe(struct agent *a, struct md_node_description *d)
+void agent_describe(struct agent *, struct md_node_description *d)
 {
-	(void)a;
 	str_set(&d->platform.os, "linux");
 	str_set(&d->platform.architecture, "x86_64");
 	d->resources.nano_cpus = 4000000000;
@@ -303,13 +301,12 @@ struct submitted {
 	struct dp_delta *d;
 };
 
-static void in_kernel(void *arg, uint64_t n)
+static void in_kernel(void *arg, uint64_t)
 {
 	struct submitted *s = arg;
 	struct machine *mc = s->mc;
 	struct dp_delta *d = s->d;
 	char key[2 * MESH_ID_LEN + 2];
-	(void)n;
 	if (!sim.running->dead && d->snapshot)
 		map_fini(&mc->routes);
 	for (size_t i = 0; !sim.running->dead && i < d->changes.n; i++) {
@@ -358,20 +355,17 @@ const struct node_env *network_env(const struct network *n)
 	return &n->env;
 }
 
-static uint64_t no_room(void *arg)
+static uint64_t no_room(void *)
 {
-	(void)arg;
 	return 0;
 }
 
-void network_leaderless(struct network *n, bool leaderless)
+void network_leaderless(struct network *, bool)
 {
-	(void)n, (void)leaderless;
 }
 
-void network_start(struct network *n)
+void network_start(struct network *)
 {
-	(void)n;
 }
 
 void network_describe(struct network *n, struct md_node_description *d)
@@ -381,22 +375,19 @@ void network_describe(struct network *n, struct md_node_description *d)
 		d->level = n->mc->level;
 }
 
-enum cause network_driver_cause(const struct network *n)
+enum cause network_driver_cause(const struct network *)
 {
-	(void)n;
 	return CAUSE_NONE;
 }
 
-const char *network_driver_failure(const struct network *n)
+const char *network_driver_failure(const struct network *)
 {
-	(void)n;
 	return "";
 }
 
 /* Machines keep their addresses. */
-bool move_choose(struct meshd *m)
+bool move_choose(struct meshd *)
 {
-	(void)m;
 	return false;
 }
 
@@ -410,49 +401,41 @@ static void on_question(void *arg, struct net_conn *c, uint16_t type, uint32_t s
 	mux_free(calls, NULL);
 }
 
-static void on_asker(void *arg, struct net_conn *c, const struct net_peer *peer)
+static void on_asker(void *, struct net_conn *, const struct net_peer *)
 {
-	(void)arg, (void)c, (void)peer;
 }
 
-static void on_asker_gone(void *arg, struct net_conn *c, const struct mesh_err *err)
+static void on_asker_gone(void *, struct net_conn *, const struct mesh_err *)
 {
-	(void)arg, (void)c, (void)err;
 }
 
-static int take_question(void *arg, const struct net_peer *peer, const struct net_conn_ops **ops, void **conn_arg)
+static int take_question(void *arg, const struct net_peer *, const struct net_conn_ops **ops, void **conn_arg)
 {
 	static const struct net_conn_ops answers = { on_asker, on_question, NULL, on_asker_gone };
-	(void)peer;
 	*ops = &answers;
 	*conn_arg = arg;
 	return 0;
 }
 
-void port_start(struct meshd *m)
+void port_start(struct meshd *)
 {
-	(void)m;
 }
 
-void port_stop(struct meshd *m, void (*cb)(void *arg), void *arg)
+void port_stop(struct meshd *, void (*cb)(void *arg), void *arg)
 {
-	(void)m;
 	cb(arg);
 }
 
-void rpc_port_follow(struct rpc_port *p, const struct dp_delta *d)
+void rpc_port_follow(struct rpc_port *, const struct dp_delta *)
 {
-	(void)p, (void)d;
 }
 
-void holdings_tell(struct agent *agent, const struct str_list *images, struct wire_holdings *out)
+void holdings_tell(struct agent *, const struct str_list *, struct wire_holdings *)
 {
-	(void)agent, (void)images, (void)out;
 }
 
-void copies_discard_leftovers(struct agent *a)
+void copies_discard_leftovers(struct agent *)
 {
-	(void)a;
 }
 
 struct fence *fence_open(const struct fence_env *env)
@@ -461,25 +444,21 @@ struct fence *fence_open(const struct fence_env *env)
 	return NULL;
 }
 
-void fence_close(struct fence *f)
+void fence_close(struct fence *)
 {
-	(void)f;
 }
 
-void share_free(struct share *s)
+void share_free(struct share *)
 {
-	(void)s;
 }
 
-struct share *share_new(const struct share_env *env)
+struct share *share_new(const struct share_env *)
 {
-	(void)env;
 	return NULL;
 }
 
-void transfers_follow(struct transfers *t, const struct wire_moves *orders)
+void transfers_follow(struct transfers *, const struct wire_moves *orders)
 {
-	(void)t;
 	if (programs.move && !sim.running->dead)
 		programs.move(daemon_of(sim.running)->mc, orders);
 }
@@ -491,14 +470,12 @@ void volumes_stamp(struct agent *a, const struct md_stamps *stamps, void (*done)
 	done(a, arg);
 }
 
-void agent_volumes_keep(struct agent *a, const struct wire_moves *said)
+void agent_volumes_keep(struct agent *, const struct wire_moves *)
 {
-	(void)a, (void)said;
 }
 
-void share_describe(const struct share *s, const char *image, struct wire_has *out)
+void share_describe(const struct share *, const char *, struct wire_has *)
 {
-	(void)s, (void)image, (void)out;
 }
 
 /* ---- what else a daemon has on its machine ---- */
@@ -508,9 +485,8 @@ static struct machine *here(void)
 	return daemon_of(sim.running)->mc;
 }
 
-int state_save(const char *dir, const struct node_state *st, struct mesh_err *err)
+int state_save(const char *, const struct node_state *st, struct mesh_err *)
 {
-	(void)dir, (void)err;
 	if (sim.running->dead)
 		return 0;
 	sch_clear(&node_state_schema, &here()->st);
@@ -518,99 +494,84 @@ int state_save(const char *dir, const struct node_state *st, struct mesh_err *er
 	return 0;
 }
 
-int state_load(const char *dir, struct node_state *out, struct mesh_err *err)
+int state_load(const char *, struct node_state *out, struct mesh_err *)
 {
-	(void)dir, (void)err;
 	sch_copy(&node_state_schema, out, &here()->st);
 	return 0;
 }
 
-int state_mark(const char *dir, unsigned level, struct mesh_err *err)
+int state_mark(const char *, unsigned, struct mesh_err *)
 {
-	(void)dir, (void)level, (void)err;
 	return 0;
 }
 
-void state_forget_manager(const char *dir)
+void state_forget_manager(const char *)
 {
-	(void)dir;
 	if (sim.running->dead)
 		return;
 	disk_forget(&disks[sim.running->host]);
 	disk_forget(&copies[sim.running->host]);
 }
 
-bool mend_has_log_or_key(const char *dir)
+bool mend_has_log_or_key(const char *)
 {
-	(void)dir;
 	return true;
 }
 
-int seal_key_load(const char *dir, const struct bytes *unlock, struct seal_key **out, struct mesh_err *err)
+int seal_key_load(const char *, const struct bytes *, struct seal_key **out, struct mesh_err *)
 {
 	static char key;
-	(void)dir, (void)unlock, (void)err;
 	*out = (struct seal_key *)(void *)&key;
 	return 0;
 }
 
-void seal_key_free(struct seal_key *k)
+void seal_key_free(struct seal_key *)
 {
-	(void)k;
 }
 
-const struct bytes *seal_key_kept(const struct seal_key *k)
+const struct bytes *seal_key_kept(const struct seal_key *)
 {
 	static const struct bytes none;
-	(void)k;
 	return &none;
 }
 
 /* Autolock and certificates are not simulated. */
-void lock_follow(struct manager *mgr, bool changed)
+void lock_follow(struct manager *, bool)
 {
-	(void)mgr, (void)changed;
 }
 
-int lock_save_identity(struct meshd *m, struct mesh_err *err)
+int lock_save_identity(struct meshd *, struct mesh_err *)
 {
-	(void)m, (void)err;
 	return 0;
 }
 
-bool certificate_follow_store(struct meshd *m, const struct md_cluster *c)
+bool certificate_follow_store(struct meshd *, const struct md_cluster *)
 {
-	(void)m, (void)c;
 	return false;
 }
 
-void certificate_follow(struct meshd *m, const struct bytes *roots)
+void certificate_follow(struct meshd *, const struct bytes *)
 {
-	(void)m, (void)roots;
 }
 
-struct bytes net_identity_issuer(const struct net_identity *id)
+struct bytes net_identity_issuer(const struct net_identity *)
 {
-	(void)id;
 	return (struct bytes){ 0 };
 }
 
-int net_identity_load(const char *dir, struct net_identity **out, struct mesh_err *err)
+int net_identity_load(const char *, struct net_identity **out, struct mesh_err *)
 {
-	(void)dir, (void)err;
 	*out = &here()->id;
 	return 0;
 }
 
-int net_identity_save(const struct net_identity *id, const char *dir, struct mesh_err *err)
+int net_identity_save(const struct net_identity *, const char *, struct mesh_err *)
 {
-	(void)id, (void)dir, (void)err;
 	return 0;
 }
 
-void net_identity_free(struct net_identity *id)
+void net_identity_free(struct net_identity *)
 {
-	(void)id;
 }
 
 const struct net_peer *net_identity_self(const struct net_identity *id)
@@ -618,22 +579,19 @@ const struct net_peer *net_identity_self(const struct net_identity *id)
 	return &id->peer;
 }
 
-const struct bytes *net_identity_root(const struct net_identity *id)
+const struct bytes *net_identity_root(const struct net_identity *)
 {
 	static const struct bytes none;
-	(void)id;
 	return &none;
 }
 
-char *ca_pem_of(const struct bytes *der)
+char *ca_pem_of(const struct bytes *)
 {
-	(void)der;
 	return xstrdup("a root");
 }
 
-int ca_tls_info(const struct bytes *cert, struct bytes *subject, struct bytes *public_key)
+int ca_tls_info(const struct bytes *, struct bytes *, struct bytes *)
 {
-	(void)cert, (void)subject, (void)public_key;
 	return 0;
 }
 
@@ -645,11 +603,10 @@ struct renewal {
 	void *arg;
 };
 
-static void renewed(void *arg, uint64_t n)
+static void renewed(void *arg, uint64_t)
 {
 	struct renewal *r = arg;
 	unsigned last = 0;
-	(void)n;
 	if (sim.running->dead)
 		return;
 	struct process *asked = sscanf(r->addr, "10.0.0.%u", &last) == 1 ? links.host[last - 1] : NULL;

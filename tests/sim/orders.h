@@ -46,11 +46,10 @@ static void answered(struct order *o)
 		orders.known = rev;
 }
 
-static void on_written(void *arg, int code, const char *text, const struct mesh_err *err)
+static void on_written(void *arg, int code, const char *, const struct mesh_err *err)
 {
 	struct order *o = arg;
 	char key[16];
-	(void)text;
 	o->over = true;
 	if (o->d->p.dead)
 		return;
@@ -153,10 +152,9 @@ static void write_order(struct order *o, struct store_tx *tx)
 	}
 }
 
-static void on_current(void *arg, int code, const char *text, const struct mesh_err *err)
+static void on_current(void *arg, int code, const char *, const struct mesh_err *)
 {
 	struct order *o = arg;
-	(void)text, (void)err;
 	if (code || o->d->p.dead || !store_of(o) || !store_cluster(store_of(o))) {
 		o->over = true;
 		return;

@@ -278,11 +278,10 @@ static bool takes_over(const struct program *p)
 	       md_stamp_applies(copy_on(v, host), expected_by(p));
 }
 
-static void program_begins(void *arg, uint64_t n)
+static void program_begins(void *arg, uint64_t)
 {
 	struct program *p = arg;
 	const struct file *f = p->file;
-	(void)n;
 	if (over || p->box->gone || p->box->sm.phase != TK_START)
 		return;
 	if (!p->box->mc->d || held_by_move(p) || awaits_fence(p)) {

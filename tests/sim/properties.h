@@ -430,9 +430,8 @@ static void on_command(void)
 	real.index = truth.index;
 }
 
-static void on_stored(void *arg, const struct store_event *ev)
+static void on_stored(void *, const struct store_event *ev)
 {
-	(void)arg;
 	if (real.index != truth.index)
 		on_command();
 	if (ev->object == STORE_TASK && ev->new)

@@ -86,10 +86,9 @@ static void check_traffic(struct program *p, const bool current[HOSTS_MAX])
 	p->failed_check = fails;
 }
 
-static void on_traffic(void *arg, uint64_t n)
+static void on_traffic(void *, uint64_t)
 {
 	bool current[HOSTS_MAX] = { 0 };
-	(void)arg, (void)n;
 	if (over)
 		return;
 

@@ -74,9 +74,8 @@ static const char *odd(void)
 	return NULL;
 }
 
-static void show_session(void *arg, const char *node, bool connected, uint64_t sent, uint64_t acked)
+static void show_session(void *, const char *node, bool connected, uint64_t sent, uint64_t acked)
 {
-	(void)arg;
 	tell("session of %s: %s, %llu sent, %llu acknowledged", node, connected ? "open" : "closed",
 	     (unsigned long long)sent, (unsigned long long)acked);
 }

@@ -84,9 +84,8 @@ SIM_UNUSED static bool is_rebooting(const struct machine *mc)
 	return mc->d ? mc->d == g->d : g->off;
 }
 
-SIM_UNUSED static void on_shutdown(void *arg, uint64_t n)
+SIM_UNUSED static void on_shutdown(void *, uint64_t)
 {
-	(void)arg, (void)n;
 	if (calm)
 		return;
 	later(NULL, (int64_t)below(15 * SEC), on_shutdown, NULL, 0);
@@ -100,9 +99,8 @@ static void *reboots_open(const struct node_env *env)
 	return (*env->agent)->mc;
 }
 
-static void reboots_close(void *self)
+static void reboots_close(void *)
 {
-	(void)self;
 }
 
 static void reboots_describe(void *self, struct md_node_description *d)

@@ -244,9 +244,8 @@ static bool waits_for_member(const struct md_service *v)
 }
 
 /* This watches the store after on_stored, which makes the programs of new tasks. */
-static void on_stored_stops(void *arg, const struct store_event *ev)
+static void on_stored_stops(void *, const struct store_event *ev)
 {
-	(void)arg;
 	if (stops_index != truth.index)
 		check_command();
 	stops_index = truth.index;

@@ -8,9 +8,8 @@
 
 /* ---- deaths -------------------------------------------------------------------------------------- */
 
-static void test_another_has_it_within_half_a_second(void **state)
+static void test_another_has_it_within_half_a_second(void **)
 {
-	(void)state;
 	for (uint64_t seed = 1; seed <= 40; seed++) {
 		struct world w;
 		int dead = 1 + (int)(seed % 3);
@@ -25,10 +24,9 @@ static void test_another_has_it_within_half_a_second(void **state)
 	}
 }
 
-static void test_a_node_that_returns_takes_nothing_back(void **state)
+static void test_a_node_that_returns_takes_nothing_back(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 3, 1);
 	die(&w.nodes[0]);
 	run(&w, 20 * NS_PER_SEC);
@@ -40,10 +38,9 @@ static void test_a_node_that_returns_takes_nothing_back(void **state)
 	end(&w);
 }
 
-static void test_answers_leave_the_dead_holder(void **state)
+static void test_answers_leave_the_dead_holder(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 3, 1);
 	move_to(&w, 1);
 	run(&w, NS_PER_SEC);
@@ -58,10 +55,9 @@ static void test_answers_leave_the_dead_holder(void **state)
 	end(&w);
 }
 
-static void test_only_nodes_on_the_link_and_in_the_list_take_it(void **state)
+static void test_only_nodes_on_the_link_and_in_the_list_take_it(void **)
 {
 	struct world w;
-	(void)state;
 	make(&w, 4, 1);
 	w.nodes[1].off_link = true;
 	w.listed = 3;
@@ -77,9 +73,8 @@ static void test_only_nodes_on_the_link_and_in_the_list_take_it(void **state)
 
 /* ---- links and proxies that do not answer -------------------------------------------------------- */
 
-static void test_it_leaves_a_deaf_link_for_one_that_hears(void **state)
+static void test_it_leaves_a_deaf_link_for_one_that_hears(void **)
 {
-	(void)state;
 	for (uint64_t seed = 1; seed <= 20; seed++) {
 		struct world w;
 		int deaf = 1 + (int)(seed % 2);
@@ -107,9 +102,8 @@ static void run_without_fault(struct world *w, int64_t ns)
 	}
 }
 
-static void test_a_quiet_link_and_a_loss_on_all_links_are_not_deaf(void **state)
+static void test_a_quiet_link_and_a_loss_on_all_links_are_not_deaf(void **)
 {
-	(void)state;
 	for (uint64_t seed = 1; seed <= 20; seed++) {
 		struct world w;
 		begin(&w, 3, seed);
@@ -131,10 +125,9 @@ static void test_a_quiet_link_and_a_loss_on_all_links_are_not_deaf(void **state)
 	}
 }
 
-static void test_the_node_with_the_best_proxy_holds_it(void **state)
+static void test_the_node_with_the_best_proxy_holds_it(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 4, 1);
 	for (int i = 0; i < 4; i++) {
 		w.nodes[i].e.proxy_fault = DP_FAULT_PROXY_PROBLEM;
@@ -161,9 +154,8 @@ static void test_the_node_with_the_best_proxy_holds_it(void **state)
 
 /* ---- daemons that do not run --------------------------------------------------------------------- */
 
-static void test_a_restarted_daemon_keeps_it(void **state)
+static void test_a_restarted_daemon_keeps_it(void **)
 {
-	(void)state;
 	for (int n = 1; n <= 3; n++) {
 		struct world w;
 		begin(&w, n, 1);
@@ -177,9 +169,8 @@ static void test_a_restarted_daemon_keeps_it(void **state)
 	}
 }
 
-static void test_a_daemon_that_stays_away_loses_it(void **state)
+static void test_a_daemon_that_stays_away_loses_it(void **)
 {
-	(void)state;
 	for (uint64_t seed = 1; seed <= 12; seed++) {
 		struct world w;
 		begin(&w, 2 + (int)(seed % 2), seed);
@@ -201,10 +192,9 @@ static void test_a_daemon_that_stays_away_loses_it(void **state)
 	}
 }
 
-static void test_the_last_daemon_leaves_it_in_its_kernel(void **state)
+static void test_the_last_daemon_leaves_it_in_its_kernel(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 3, 1);
 	for (int i = 0; i < 3; i++) {
 		w.nodes[i].e.resigned = true;
@@ -223,9 +213,8 @@ static void test_the_last_daemon_leaves_it_in_its_kernel(void **state)
 	end(&w);
 }
 
-static void test_starved_daemons_move_nothing(void **state)
+static void test_starved_daemons_move_nothing(void **)
 {
-	(void)state;
 	for (uint64_t seed = 1; seed <= 6; seed++) {
 		struct world w;
 		begin(&w, 3, seed);
@@ -241,10 +230,9 @@ static void test_starved_daemons_move_nothing(void **state)
 	}
 }
 
-static void test_a_pause_of_all_machines_moves_nothing(void **state)
+static void test_a_pause_of_all_machines_moves_nothing(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 3, 1);
 	w.now += 60 * NS_PER_SEC;
 	run(&w, 20 * NS_PER_SEC);
@@ -267,10 +255,9 @@ static unsigned keepers(const struct world *w, int i)
 	return bits;
 }
 
-static void test_a_move_has_no_gap_and_former_holders_get_their_packets(void **state)
+static void test_a_move_has_no_gap_and_former_holders_get_their_packets(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 3, 1);
 	for (int to = 1; to < 3; to++) {
 		move_to(&w, to);
@@ -299,10 +286,9 @@ static void test_a_move_has_no_gap_and_former_holders_get_their_packets(void **s
 	end(&w);
 }
 
-static void test_a_node_that_leaves_the_cluster_says_so(void **state)
+static void test_a_node_that_leaves_the_cluster_says_so(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 3, 1);
 	election_quit(&w.nodes[0].e, &(struct contacts_io){ on_probe, on_send, &w.nodes[0] }, w.now);
 	stop(&w.nodes[0]);
@@ -312,10 +298,9 @@ static void test_a_node_that_leaves_the_cluster_says_so(void **state)
 	end(&w);
 }
 
-static void test_an_offer_that_nobody_takes_goes_to_the_next(void **state)
+static void test_an_offer_that_nobody_takes_goes_to_the_next(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 3, 1);
 	stop(&w.nodes[1]);
 	w.nodes[0].e.resigned = true;
@@ -327,9 +312,8 @@ static void test_an_offer_that_nobody_takes_goes_to_the_next(void **state)
 
 /* ---- splits -------------------------------------------------------------------------------------- */
 
-static void test_after_a_split_the_side_with_a_witness_keeps_it(void **state)
+static void test_after_a_split_the_side_with_a_witness_keeps_it(void **)
 {
-	(void)state;
 	for (uint64_t seed = 1; seed <= 24; seed++) {
 		struct world w;
 		int cut = (int)(seed % 3);
@@ -355,10 +339,9 @@ static bool resets(const struct world *w, int i)
 	       !election_doubts(&w->nodes[at].e, instance(w, at));
 }
 
-static void test_a_restarted_holder_resets_nothing_of_the_former_one(void **state)
+static void test_a_restarted_holder_resets_nothing_of_the_former_one(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 2, 1);
 	move_to(&w, 1);
 	run(&w, 2 * NS_PER_SEC);
@@ -374,9 +357,8 @@ static void test_a_restarted_holder_resets_nothing_of_the_former_one(void **stat
 	end(&w);
 }
 
-static void test_a_short_loss_resets_nothing_and_the_holder_stays(void **state)
+static void test_a_short_loss_resets_nothing_and_the_holder_stays(void **)
 {
-	(void)state;
 	for (uint64_t seed = 1; seed <= 120; seed++) {
 		struct world w;
 		begin(&w, 2 + (int)(seed % 3), seed);
@@ -394,10 +376,9 @@ static void test_a_short_loss_resets_nothing_and_the_holder_stays(void **state)
 	}
 }
 
-static void test_a_node_that_cannot_reach_the_holder_believes_the_others(void **state)
+static void test_a_node_that_cannot_reach_the_holder_believes_the_others(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 3, 1);
 	w.nodes[1].deaf_to = 0;
 	run(&w, 5 * NS_PER_SEC);
@@ -408,9 +389,8 @@ static void test_a_node_that_cannot_reach_the_holder_believes_the_others(void **
 	end(&w);
 }
 
-static void test_a_node_without_the_others_gives_way_on_the_link(void **state)
+static void test_a_node_without_the_others_gives_way_on_the_link(void **)
 {
-	(void)state;
 	for (int cut = 0; cut < 3; cut++) {
 		struct world w;
 		begin(&w, 3, 1);
@@ -426,10 +406,9 @@ static void test_a_node_without_the_others_gives_way_on_the_link(void **state)
 
 /* ---- other machines ------------------------------------------------------------------------------ */
 
-static void test_an_address_of_another_machine_is_never_taken(void **state)
+static void test_an_address_of_another_machine_is_never_taken(void **)
 {
 	struct world w;
-	(void)state;
 	make(&w, 2, 1);
 	w.checking = w.stranger = true;
 	start_all(&w);
@@ -447,10 +426,9 @@ static void test_an_address_of_another_machine_is_never_taken(void **state)
 	end(&w);
 }
 
-static void test_an_address_that_is_created_again_is_free(void **state)
+static void test_an_address_that_is_created_again_is_free(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 2, 1);
 	w.checking = true;
 	tell(&w.nodes[1]);
@@ -465,11 +443,10 @@ static void test_an_address_that_is_created_again_is_free(void **state)
 	end(&w);
 }
 
-static void test_nobody_takes_an_address_that_is_being_removed(void **state)
+static void test_nobody_takes_an_address_that_is_being_removed(void **)
 {
 	const struct election_address other = { { { [15] = 1 } }, .routed = true };
 	struct world w;
-	(void)state;
 	begin(&w, 2, 1);
 	election_set(&w.nodes[0].e, &other, 1, w.now);
 	election_send(&w.nodes[0].e, &(struct contacts_io){ on_probe, on_send, &w.nodes[0] }, w.now);
@@ -480,10 +457,9 @@ static void test_nobody_takes_an_address_that_is_being_removed(void **state)
 	end(&w);
 }
 
-static void test_a_routed_address_has_a_holder_and_no_arp(void **state)
+static void test_a_routed_address_has_a_holder_and_no_arp(void **)
 {
 	struct world w;
-	(void)state;
 	make(&w, 3, 1);
 	w.routed = true;
 	start_all(&w);
@@ -499,13 +475,12 @@ static void test_a_routed_address_has_a_holder_and_no_arp(void **state)
 	end(&w);
 }
 
-static void test_forged_and_recorded_heartbeats_do_nothing(void **state)
+static void test_forged_and_recorded_heartbeats_do_nothing(void **)
 {
 	struct world w;
 	struct node *n = &w.nodes[1];
 	struct buf forged = { 0 };
 	struct heartbeat h;
-	(void)state;
 	begin(&w, 3, 1);
 	move_to(&w, 1);
 	while (!n->inbox.len || n->inbox.data[0].kind != HEARTBEAT || n->inbox.data[0].from)
@@ -597,10 +572,9 @@ static unsigned env(const char *name, unsigned otherwise)
 
 static unsigned running_seed;
 
-static void test_one_holder_after_any_faults(void **state)
+static void test_one_holder_after_any_faults(void **)
 {
 	unsigned one = env("MESH_SIM_SEED", 0), seeds = env("MESH_SIM_SEEDS", 100);
-	(void)state;
 	for (running_seed = one ? one : 1; running_seed <= (one ? one : seeds); running_seed++) {
 		struct world w;
 		begin(&w, 2 + (int)(running_seed % (NODES_MAX - 1)), running_seed);

@@ -140,9 +140,8 @@ static struct world *world_new(uint64_t seed, unsigned workers, double answer_ti
 
 /* ---- weights ---- */
 
-static void test_a_slow_task_gets_less_than_a_hundredth_and_its_share_again(void **state)
+static void test_a_slow_task_gets_less_than_a_hundredth_and_its_share_again(void **)
 {
-	(void)state;
 	EACH_SEED(seed, 1)
 	{
 		struct world *w = world_new(seed, 64, 2);
@@ -185,9 +184,8 @@ static uint64_t slow_by_two_choices(struct world *w, size_t callers, int64_t con
 	return slow;
 }
 
-static void test_weights_spare_a_slow_task_more_than_two_choices_do(void **state)
+static void test_weights_spare_a_slow_task_more_than_two_choices_do(void **)
 {
-	(void)state;
 	struct world *w = world_new(1, 64, 2);
 	w->tasks[0].answer_ticks = 20;
 	run(w, 20);
@@ -201,9 +199,8 @@ static void test_weights_spare_a_slow_task_more_than_two_choices_do(void **state
 	free(w);
 }
 
-static void test_the_weights_of_equal_tasks_rest(void **state)
+static void test_the_weights_of_equal_tasks_rest(void **)
 {
-	(void)state;
 	static const double answer_ticks[] = { 1, 5, 30, 300, 1000 };
 	EACH_SEED(seed, 1)
 	for (size_t i = 0; i < ARRAY_SIZE(answer_ticks); i++) {
@@ -217,9 +214,8 @@ static void test_the_weights_of_equal_tasks_rest(void **state)
 	}
 }
 
-static void test_a_new_task_catches_up_without_a_flood(void **state)
+static void test_a_new_task_catches_up_without_a_flood(void **)
 {
-	(void)state;
 	EACH_SEED(seed, 1)
 	{
 		struct world *w = world_new(seed, OPEN_MAX, TICKS(60));

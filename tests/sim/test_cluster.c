@@ -366,33 +366,28 @@ static void over_seeds(void (*fn)(uint64_t seed, bool trace))
 		fn(seed, false);
 }
 
-static void test_faults(void **state)
+static void test_faults(void **)
 {
-	(void)state;
 	over_seeds(faulty);
 }
 
-static void test_bad_updates(void **state)
+static void test_bad_updates(void **)
 {
-	(void)state;
 	over_seeds(bad_update);
 }
 
-static void test_missing_images(void **state)
+static void test_missing_images(void **)
 {
-	(void)state;
 	over_seeds(missing_update);
 }
 
-static void test_second_updates(void **state)
+static void test_second_updates(void **)
 {
-	(void)state;
 	over_seeds(two_updates);
 }
 
-static void test_updates(void **state)
+static void test_updates(void **)
 {
-	(void)state;
 	over_seeds(plain_update);
 }
 

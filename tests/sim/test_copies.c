@@ -10,10 +10,9 @@
 
 /* ---- disks ---- */
 
-static void a_task_waits_for_a_missing_disk(void **state)
+static void a_task_waits_for_a_missing_disk(void **)
 {
 	struct moves x;
-	(void)state;
 	with_database(&x);
 	move(&x, "data", 1);
 	boot(&x, 1, false);
@@ -36,10 +35,9 @@ static void a_task_waits_for_a_missing_disk(void **state)
 	moves_close(&x);
 }
 
-static void an_earlier_state_of_the_disk_is_not_used(void **state)
+static void an_earlier_state_of_the_disk_is_not_used(void **)
 {
 	struct moves x;
-	(void)state;
 	with_database(&x);
 	boot(&x, 0, true);
 	x.nodes[0].disk[0].has--;
@@ -56,10 +54,9 @@ static void an_earlier_state_of_the_disk_is_not_used(void **state)
 	moves_close(&x);
 }
 
-static void files_that_no_report_has_seen_count(void **state)
+static void files_that_no_report_has_seen_count(void **)
 {
 	struct moves x;
-	(void)state;
 	moves_open(&x, 1);
 	for (int k = 1; k < NODES; k++)
 		make_copy(&x, &x.nodes[k], 0, EMPTY);
@@ -79,11 +76,10 @@ static void files_that_no_report_has_seen_count(void **state)
 	moves_close(&x);
 }
 
-static void the_disks_correct_a_restored_swarm(void **state)
+static void the_disks_correct_a_restored_swarm(void **)
 {
 	CLEAN_BUF struct buf saved = { 0 };
 	struct moves x;
-	(void)state;
 	with_database(&x);
 	back_up(&x, &saved);
 	set_state(&x, 0, MD_NODE_DOWN);
@@ -105,11 +101,10 @@ static void the_disks_correct_a_restored_swarm(void **state)
 	moves_close(&x);
 }
 
-static void a_restored_swarm_does_not_wait_for_its_lost_managers(void **state)
+static void a_restored_swarm_does_not_wait_for_its_lost_managers(void **)
 {
 	CLEAN_BUF struct buf saved = { 0 };
 	struct moves x;
-	(void)state;
 	with_database(&x);
 	EDIT_NODE(&x, 3, n->manager = XNEW(struct md_manager_status));
 	back_up(&x, &saved);
@@ -121,11 +116,10 @@ static void a_restored_swarm_does_not_wait_for_its_lost_managers(void **state)
 	moves_close(&x);
 }
 
-static void a_restored_swarm_waits_for_a_volume_that_nobody_reports(void **state)
+static void a_restored_swarm_waits_for_a_volume_that_nobody_reports(void **)
 {
 	CLEAN_BUF struct buf saved = { 0 };
 	struct moves x;
-	(void)state;
 	with_database(&x);
 	back_up(&x, &saved);
 	move(&x, "data", 3);
@@ -143,11 +137,10 @@ static void a_restored_swarm_waits_for_a_volume_that_nobody_reports(void **state
 	moves_close(&x);
 }
 
-static void only_a_command_ends_a_binding(void **state)
+static void only_a_command_ends_a_binding(void **)
 {
 	struct image without_volumes = { 0 };
 	struct moves x;
-	(void)state;
 	with_database(&x);
 	set_scale(&x.w, "db", 0);
 	run_s(&x, 1);
@@ -169,7 +162,7 @@ static void only_a_command_ends_a_binding(void **state)
 
 /* ---- users ---- */
 
-static void services_that_share_volumes_meet_in_any_order(void **state)
+static void services_that_share_volumes_meet_in_any_order(void **)
 {
 	static const char *const names[] = { "saver", "shipper", "db" };
 	static const struct shape shapes[] = {
@@ -177,7 +170,6 @@ static void services_that_share_volumes_meet_in_any_order(void **state)
 		{ .volumes = { "logs" }, .stack = "shop" },
 		{ .volumes = { "data", "logs" }, .constraint = "node.hostname==n2", .stack = "shop" }
 	};
-	(void)state;
 	for (int run = 0; run < 9; run++) {
 		struct moves x;
 		int pause = run / 3 * (run / 3) * 2;
@@ -197,10 +189,9 @@ static void services_that_share_volumes_meet_in_any_order(void **state)
 	}
 }
 
-static void a_renamed_service_waits_for_its_former_task(void **state)
+static void a_renamed_service_waits_for_its_former_task(void **)
 {
 	struct moves x;
-	(void)state;
 	moves_open(&x, 1);
 	x.stop_ticks = 50;
 	add_service(&x, "db", 1, .volumes = { "data" });
@@ -217,11 +208,10 @@ static void put_plan(void *text, const struct move_group *g, int64_t bytes, cons
 	buf_printf(text, "%s %lld: %s\n", g->volumes.v[0], (long long)bytes, to ? md_node_name(to) : why);
 }
 
-static void a_drain_does_what_its_plan_says(void **state)
+static void a_drain_does_what_its_plan_says(void **)
 {
 	CLEAN_BUF struct buf plan = { 0 };
 	struct moves x;
-	(void)state;
 	with_database(&x);
 	add_service(&x, "pinned", 1, .volumes = { "logs" }, .constraint = "node.hostname==n1");
 	move(&x, "data", 1);

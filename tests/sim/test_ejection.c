@@ -22,9 +22,8 @@ static struct site *web_server(uint64_t seed, uint64_t replicas, bool affinity)
 
 /* ---- tasks that fail ---- */
 
-static void a_task_that_fails_is_ejected_within_a_second_and_returns_at_once(void **state)
+static void a_task_that_fails_is_ejected_within_a_second_and_returns_at_once(void **)
 {
-	(void)state;
 	EACH_SEED(seed, 2)
 	{
 		struct site *x = web_server(seed, 4, false);
@@ -51,10 +50,9 @@ static void a_task_that_fails_is_ejected_within_a_second_and_returns_at_once(voi
 	}
 }
 
-static void half_of_the_tasks_stay(void **state)
+static void half_of_the_tasks_stay(void **)
 {
 	struct site *x = web_server(1, 4, false);
-	(void)state;
 	for (uint64_t slot = 1; slot <= 3; slot++) {
 		server_in(x, slot)->refuses = true;
 		assert_int_equal(run(x, 5), MIN(slot, 2));
@@ -68,9 +66,8 @@ static void half_of_the_tasks_stay(void **state)
 }
 
 /* All workers wait for one database, which stops. */
-static void a_stall_of_all_is_no_cascade(void **state)
+static void a_stall_of_all_is_no_cascade(void **)
 {
-	(void)state;
 	EACH_SEED(seed, 2)
 	{
 		struct site *x = web_server(seed, 4, false);
@@ -85,10 +82,9 @@ static void a_stall_of_all_is_no_cascade(void **state)
 }
 
 /* One task alone would have 140 % of the work, and answer nobody in time. */
-static void the_others_take_only_what_they_can_answer(void **state)
+static void the_others_take_only_what_they_can_answer(void **)
 {
 	uint64_t lost[2];
-	(void)state;
 	for (int ejects = 0; ejects < 2; ejects++) {
 		struct site *x = site_new(
 			1, (struct program){ 2, 1, BACKLOG_MAX, SECONDS(0.1), .timeout = SECONDS(3), .even = true });
@@ -103,9 +99,8 @@ static void the_others_take_only_what_they_can_answer(void **state)
 }
 
 /* Each task sends resets for other ports, and floods fill the queues. */
-static void overload_and_scans_eject_nobody(void **state)
+static void overload_and_scans_eject_nobody(void **)
 {
-	(void)state;
 	EACH_SEED(seed, 2)
 	{
 		struct site *x = web_server(seed, 4, false);
@@ -118,9 +113,8 @@ static void overload_and_scans_eject_nobody(void **state)
 	}
 }
 
-static void only_a_hang_overrides_affinity(void **state)
+static void only_a_hang_overrides_affinity(void **)
 {
-	(void)state;
 	for (int own = 0; own < 2; own++) {
 		struct site *x = web_server(1, 2, own);
 		if (!own) {
@@ -137,10 +131,9 @@ static void only_a_hang_overrides_affinity(void **state)
 	}
 }
 
-static void a_task_whose_node_is_absent_is_not_ejected(void **state)
+static void a_task_whose_node_is_absent_is_not_ejected(void **)
 {
 	struct site *x = web_server(1, 3, false);
-	(void)state;
 	server_in(x, 1)->refuses = true;
 	assert_int_equal(run(x, 1), 1);
 	WORLD_EDIT(&x->w, STORE_NODE, stored(server_in(x, 1))->node.s, struct md_node, n,
@@ -161,12 +154,11 @@ static void begin_update(struct site *x, int order, int64_t delay, int64_t loads
 	world_update(&x->w, "web", image2);
 }
 
-static void an_update_waits_for_a_task_that_loads(void **state)
+static void an_update_waits_for_a_task_that_loads(void **)
 {
 	static const struct {
 		double delay, loads, second_after;
 	} rows[] = { { 45, 38, 45 }, { 60, 70, 70 }, { 3, 7, 7 }, { 3, 0, 3 } };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct site *x = web_server(1, 2, false);
 		begin_update(x, MD_ORDER_STOP_FIRST, SECONDS(rows[i].delay), SECONDS(rows[i].loads));
@@ -180,10 +172,9 @@ static void an_update_waits_for_a_task_that_loads(void **state)
 	}
 }
 
-static void a_task_that_never_accepts_pauses_the_update(void **state)
+static void a_task_that_never_accepts_pauses_the_update(void **)
 {
 	struct site *x = web_server(1, 2, false);
-	(void)state;
 	begin_update(x, MD_ORDER_STOP_FIRST, SECONDS(45), SECONDS(1000));
 	run(x, 59);
 	assert_int_equal(update_state(&x->w, "web"), MD_UPDATE_UPDATING);
@@ -193,10 +184,9 @@ static void a_task_that_never_accepts_pauses_the_update(void **state)
 	site_free(x);
 }
 
-static void clients_with_affinity_wait_as_long_as_the_update(void **state)
+static void clients_with_affinity_wait_as_long_as_the_update(void **)
 {
 	struct site *x = web_server(1, 2, true);
-	(void)state;
 	begin_update(x, MD_ORDER_STOP_FIRST, SECONDS(45), SECONDS(1000));
 	assert_int_equal(run(x, 49), 0);
 	assert_int_equal(run(x, 2), 1);
@@ -281,10 +271,9 @@ static struct outcome live(uint64_t seed, bool ejects)
 }
 
 /* In an overload, steering changes which calls fail, so a single seed may lose a few more. */
-static void healthy_programs_fare_no_worse_with_ejection(void **state)
+static void healthy_programs_fare_no_worse_with_ejection(void **)
 {
 	uint64_t with_all = 0, without_all = 0, ejections = 0, worse = 0, seeds = 0;
-	(void)state;
 	EACH_SEED(seed, 30)
 	{
 		struct outcome with = live(seed, true), without = live(seed, false);

@@ -133,10 +133,9 @@ static void request(struct site *x)
 	x->failed += l.code != 200;
 }
 
-static void set_weight(void *arg, const char *service, const char *task, uint32_t percent)
+static void set_weight(void *arg, const char *, const char *task, uint32_t percent)
 {
 	struct site *x = arg;
-	(void)service;
 	x->task[task[0] - '0'].weight = percent;
 	x->lowered++;
 }
@@ -171,9 +170,8 @@ static uint64_t percent_of(struct site *x, size_t task, int seconds)
 
 #define WEB_SERVER .workers = 8, .work = 0.02, .timeout = 3, .rate = 200
 
-static void a_failing_task_loses_its_requests_and_gets_them_back(void **state)
+static void a_failing_task_loses_its_requests_and_gets_them_back(void **)
 {
-	(void)state;
 	EACH_SEED(seed, 4)
 	{
 		struct site x = { WEB_SERVER, .tasks = 4, .by_load = seed % 2, .poison = 0.01 };
@@ -189,9 +187,8 @@ static void a_failing_task_loses_its_requests_and_gets_them_back(void **state)
 	}
 }
 
-static void a_task_that_hangs_loses_its_requests(void **state)
+static void a_task_that_hangs_loses_its_requests(void **)
 {
-	(void)state;
 	EACH_SEED(seed, 4)
 	{
 		struct site x = { WEB_SERVER, .tasks = 2 + seed % 3 };
@@ -204,10 +201,9 @@ static void a_task_that_hangs_loses_its_requests(void **state)
 	}
 }
 
-static void a_few_requests_a_second_are_enough(void **state)
+static void a_few_requests_a_second_are_enough(void **)
 {
 	struct site x = { WEB_SERVER, .tasks = 2 };
-	(void)state;
 	x.rate = 2;
 	begin(&x, 1, true);
 	x.task[0].fails = 1;
@@ -216,9 +212,8 @@ static void a_few_requests_a_second_are_enough(void **state)
 	end(&x);
 }
 
-static void some_slow_requests_are_no_overload(void **state)
+static void some_slow_requests_are_no_overload(void **)
 {
-	(void)state;
 	EACH_SEED(seed, 4)
 	{
 		struct site x = { .tasks = 3, .workers = 8, .work = 0.1, .timeout = 5, .rate = 20, .slow = 0.08 };
@@ -230,9 +225,8 @@ static void some_slow_requests_are_no_overload(void **state)
 	}
 }
 
-static void half_of_the_tasks_keep_their_share(void **state)
+static void half_of_the_tasks_keep_their_share(void **)
 {
-	(void)state;
 	for (size_t failing = 1; failing <= 4; failing++) {
 		struct site x = { WEB_SERVER, .tasks = 4 };
 		begin(&x, failing, true);
@@ -246,10 +240,9 @@ static void half_of_the_tasks_keep_their_share(void **state)
 }
 
 /* The task that has answered well goes, so its requests prove nothing any more. */
-static void the_last_task_gets_its_share_again(void **state)
+static void the_last_task_gets_its_share_again(void **)
 {
 	struct site x = { WEB_SERVER, .tasks = 2 };
-	(void)state;
 	begin(&x, 1, true);
 	x.task[0].fails = 1;
 	run(&x, 12);
@@ -330,19 +323,17 @@ static struct outcome compare_twins(bool broken)
 }
 
 /* A request that keeps a task's only worker for longer than clients wait cannot be told from a hang. */
-static void healthy_programs_fare_no_worse(void **state)
+static void healthy_programs_fare_no_worse(void **)
 {
 	struct outcome o = compare_twins(false);
-	(void)state;
 	assert_true(o.much_worse <= o.seeds / 200);
 	assert_true(o.seeds < 50 || o.with <= o.without + o.without / 200);
 }
 
 /* A task without spare time never catches up with the requests that it gets before the overload shows. */
-static void the_others_take_only_what_they_can_answer(void **state)
+static void the_others_take_only_what_they_can_answer(void **)
 {
 	struct outcome o = compare_twins(true);
-	(void)state;
 	assert_true(o.much_worse <= o.seeds / 50);
 	assert_true(o.seeds < 50 || o.with < o.without - o.without / 10);
 }

@@ -75,9 +75,8 @@ static struct machine *victim(void)
 	return &machines[below((uint64_t)n_machines)];
 }
 
-static void on_any_fault(void *arg, uint64_t pause)
+static void on_any_fault(void *, uint64_t pause)
 {
-	(void)arg;
 	if (calm)
 		return;
 	later(NULL, (int64_t)below(pause), on_any_fault, NULL, pause);
@@ -105,9 +104,8 @@ static void lose_source(void *arg, uint64_t n)
 	later(NULL, SEC, lose_source, arg, n);
 }
 
-static void fill_standby_disks(void *arg, uint64_t n)
+static void fill_standby_disks(void *, uint64_t)
 {
-	(void)arg, (void)n;
 	tell("the disks of standbys are full");
 	standby_disks_full = true;
 }
@@ -372,9 +370,8 @@ static uint64_t run(uint64_t seed)
 	return digest;
 }
 
-static void test_seeds(void **state)
+static void test_seeds(void **)
 {
-	(void)state;
 	uint64_t seeds = last_seed(SEEDS_DEFAULT);
 	EACH_SEED(seed, SEEDS_DEFAULT)
 	(void)run(seed);
@@ -387,10 +384,9 @@ static void test_seeds(void **state)
 	REACHED(REACHED_CHECK)
 }
 
-static void test_seeds_with_members(void **state)
+static void test_seeds_with_members(void **)
 {
 	uint64_t seeds = last_seed(SEEDS_DEFAULT) / 3;
-	(void)state;
 	if (getenv("MESH_SIM_SEED"))
 		skip();
 
@@ -401,10 +397,9 @@ static void test_seeds_with_members(void **state)
 	assert_true(members_reached.waits >= seeds / 10);
 }
 
-static void test_mixed_seeds(void **state)
+static void test_mixed_seeds(void **)
 {
 	uint64_t seeds = last_seed(SEEDS_DEFAULT) * MIXED_DEFAULT / SEEDS_DEFAULT;
-	(void)state;
 	if (getenv("MESH_SIM_SEED"))
 		skip();
 
@@ -416,12 +411,11 @@ static void test_mixed_seeds(void **state)
 }
 
 /* Each of these has found a fault that the first hundred miss. */
-static void test_seeds_that_found_faults(void **state)
+static void test_seeds_that_found_faults(void **)
 {
 	static const uint64_t seeds[] = { 106,  342,  796,     1039,    1152,    1682,
 		                          2018, 2280, 2000390, 2000426, 2000540, 2001891 };
 	static const uint64_t with_members[] = { 134, 1605, 1642 };
-	(void)state;
 	if (getenv("MESH_SIM_SEED"))
 		skip();
 	for (size_t i = 0; i < ARRAY_SIZE(seeds); i++)
@@ -430,9 +424,8 @@ static void test_seeds_that_found_faults(void **state)
 		(void)run(MEMBER_SEEDS + with_members[i]);
 }
 
-static void test_same_seed_same_trace(void **state)
+static void test_same_seed_same_trace(void **)
 {
-	(void)state;
 	if (getenv("MESH_SIM_SEED"))
 		skip();
 	uint64_t first = run(4), second = run(4);

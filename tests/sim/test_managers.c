@@ -61,9 +61,8 @@ static uint64_t run(uint64_t seed)
 	return digest;
 }
 
-static void test_seeds(void **state)
+static void test_seeds(void **)
 {
-	(void)state;
 	const char *one = getenv("MESH_SIM_SEED"), *many = getenv("MESH_SIM_SEEDS");
 	uint64_t seeds = many ? strtoull(many, NULL, 10) : SEEDS_DEFAULT;
 	if (one) {
@@ -176,9 +175,8 @@ static void restart_leaders(uint64_t seed)
 	cluster_end();
 }
 
-static void test_a_leader_that_restarts_is_hardly_missed(void **state)
+static void test_a_leader_that_restarts_is_hardly_missed(void **)
 {
-	(void)state;
 	const char *one = getenv("MESH_SIM_SEED"), *many = getenv("MESH_SIM_SEEDS");
 	uint64_t seeds = many ? strtoull(many, NULL, 10) : RESTART_SEEDS;
 	if (one) {
@@ -192,9 +190,8 @@ static void test_a_leader_that_restarts_is_hardly_missed(void **state)
 }
 
 /* All reach the leader, but each other only after it was told to stop. */
-static void test_a_leader_waits_until_the_others_reach_each_other(void **state)
+static void test_a_leader_waits_until_the_others_reach_each_other(void **)
 {
-	(void)state;
 	for (uint64_t seed = 1; seed <= 10; seed++) {
 		cluster_begin(seed);
 		settle(FORM_MAX);
@@ -211,9 +208,8 @@ static void test_a_leader_waits_until_the_others_reach_each_other(void **state)
 	}
 }
 
-static void test_a_leader_whose_disk_hangs_steps_down(void **state)
+static void test_a_leader_whose_disk_hangs_steps_down(void **)
 {
-	(void)state;
 	for (uint64_t seed = 1; seed <= 10; seed++) {
 		cluster_begin(seed);
 		settle(FORM_MAX);
@@ -265,9 +261,8 @@ static struct spread begin_with_services(uint64_t seed)
 	return spread_now();
 }
 
-static void on_requested(void *arg, int code, const char *text, const struct mesh_err *err)
+static void on_requested(void *, int code, const char *, const struct mesh_err *err)
 {
-	(void)arg, (void)text;
 	CHECK(!code, "the request for reboots: %s", mesh_err_text(err, code));
 }
 
@@ -321,9 +316,8 @@ static void reboot_at_once(uint64_t seed)
 	cluster_end();
 }
 
-static void test_machines_reboot(void **state)
+static void test_machines_reboot(void **)
 {
-	(void)state;
 	const char *one = getenv("MESH_SIM_SEED"), *many = getenv("MESH_SIM_SEEDS");
 	uint64_t first = one ? strtoull(one, NULL, 10) : 1, last = one    ? first
 	                                                           : many ? (strtoull(many, NULL, 10) + 2) / 3
@@ -352,9 +346,8 @@ static void write_through(struct machine *mc)
 }
 
 /* Of three managers one has missed a write, one loses it, and the third comes back last. */
-static void test_a_lost_log_elects_nobody(void **state)
+static void test_a_lost_log_elects_nobody(void **)
 {
-	(void)state;
 	for (uint64_t i = 0; i < 4 * LOSS_MAX; i++) {
 		cluster_begin(30 * i + 2);
 		settle(FORM_MAX);
@@ -383,9 +376,8 @@ static void test_a_lost_log_elects_nobody(void **state)
 }
 
 /* The mark goes back with the log, so only the leader knows what the manager has acknowledged. */
-static void test_a_manager_that_was_set_back_catches_up(void **state)
+static void test_a_manager_that_was_set_back_catches_up(void **)
 {
-	(void)state;
 	for (uint64_t seed = 1; seed <= 10; seed++) {
 		cluster_begin(seed);
 		settle(FORM_MAX);
@@ -407,9 +399,8 @@ static void test_a_manager_that_was_set_back_catches_up(void **state)
 /* ---- clones ---- */
 
 /* The clone never counts for Raft, so the original is the same member afterwards and there is no election. */
-static void test_a_clone_of_a_manager_disturbs_nobody(void **state)
+static void test_a_clone_of_a_manager_disturbs_nobody(void **)
 {
-	(void)state;
 	for (uint64_t seed = 1; seed <= 12; seed++) {
 		cluster_begin(seed);
 		settle(FORM_MAX);
@@ -433,9 +424,8 @@ static void test_a_clone_of_a_manager_disturbs_nobody(void **state)
 
 /* ---- the swarm's spec ---- */
 
-static void on_set(void *arg, int code, const char *text, const struct mesh_err *err)
+static void on_set(void *, int code, const char *, const struct mesh_err *err)
 {
-	(void)arg, (void)text;
 	CHECK(!code, "%s", mesh_err_text(err, code));
 }
 
@@ -468,9 +458,8 @@ static int64_t patience(void)
 	return waited;
 }
 
-static void test_ticks_have_their_effect(void **state)
+static void test_ticks_have_their_effect(void **)
 {
-	(void)state;
 	for (uint64_t seed = 1; seed <= 4; seed++) {
 		cluster_begin(seed);
 		settle(FORM_MAX);
@@ -488,9 +477,8 @@ static void test_ticks_have_their_effect(void **state)
 	}
 }
 
-static void note_behind(void *arg, const char *node, bool connected, uint64_t sent, uint64_t acked)
+static void note_behind(void *arg, const char *, bool connected, uint64_t sent, uint64_t acked)
 {
-	(void)node;
 	*(bool *)arg |= connected && sent > acked;
 }
 
@@ -502,9 +490,8 @@ static bool a_node_is_behind(void)
 }
 
 /* A write is answered before the leader has decided what follows from it. */
-static void test_nodes_are_behind_until_a_write_has_had_its_effect(void **state)
+static void test_nodes_are_behind_until_a_write_has_had_its_effect(void **)
 {
-	(void)state;
 	for (uint64_t seed = 1; seed <= 4; seed++) {
 		cluster_begin(seed);
 		settle(FORM_MAX);
@@ -625,9 +612,8 @@ static void test_a_node_that_is_too_old_is_refused_and_not_given_up(void **)
 	}
 }
 
-static void test_same_seed_same_trace(void **state)
+static void test_same_seed_same_trace(void **)
 {
-	(void)state;
 	uint64_t first = run(4), second = run(4);
 	assert_true(first == second);
 }

@@ -12,10 +12,9 @@ static void database(struct md_service_spec *s)
 	smap_set(&s->labels, MD_LABEL_READY, "check");
 }
 
-static void two_drains_take_turns_and_the_primary_last(void **state)
+static void two_drains_take_turns_and_the_primary_last(void **)
 {
 	struct moves x;
-	(void)state;
 	moves_open(&x, 1);
 	moves_spread(&x);
 	world_add_service(&x.w, "db", 2, database);

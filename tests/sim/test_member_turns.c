@@ -60,10 +60,9 @@ static bool is_at_rest(const struct world *w)
 	return count_tasks(w, task_up) == MEMBERS;
 }
 
-static void at_random(void **state)
+static void at_random(void **)
 {
 	static const char *const names[MEMBERS] = { "a", "b", "c" };
-	(void)state;
 
 	EACH_SEED(seed, 60)
 	{

@@ -14,10 +14,9 @@ static size_t marked_tasks(const struct moves *x)
 	return n;
 }
 
-static void a_task_stops_only_for_the_last_pass(void **state)
+static void a_task_stops_only_for_the_last_pass(void **)
 {
 	struct moves x;
-	(void)state;
 	with_database(&x);
 	x.slow_image = true;
 	assert_int_equal(request(&x, "data", 2, NULL), 0);
@@ -46,10 +45,9 @@ static void a_task_stops_only_for_the_last_pass(void **state)
 	moves_close(&x);
 }
 
-static void a_task_that_writes_much_moves_too(void **state)
+static void a_task_that_writes_much_moves_too(void **)
 {
 	struct moves x;
-	(void)state;
 	with_database(&x);
 	x.sent_bytes = 500000000;
 	assert_int_equal(request(&x, "data", 1, NULL), 0);
@@ -58,10 +56,9 @@ static void a_task_that_writes_much_moves_too(void **state)
 	moves_close(&x);
 }
 
-static void an_upgrade_cancels_a_pass_without_a_generation(void **state)
+static void an_upgrade_cancels_a_pass_without_a_generation(void **)
 {
 	struct moves x;
-	(void)state;
 	with_database(&x);
 	assert_int_equal(request(&x, "data", 1, NULL), 0);
 	run_until(&x, MD_MOVE_FINISHING);
@@ -74,10 +71,9 @@ static void an_upgrade_cancels_a_pass_without_a_generation(void **state)
 	moves_close(&x);
 }
 
-static void what_belongs_together_moves_together(void **state)
+static void what_belongs_together_moves_together(void **)
 {
 	struct moves x;
-	(void)state;
 	moves_open(&x, 1);
 	add_service(&x, "db", 1, .volumes = { "data", "logs" }, .pod = "shop");
 	add_service(&x, "proxy", 1, .pod = "shop");
@@ -96,10 +92,9 @@ static void what_belongs_together_moves_together(void **state)
 	moves_close(&x);
 }
 
-static void a_volume_that_is_added_meanwhile_goes_along(void **state)
+static void a_volume_that_is_added_meanwhile_goes_along(void **)
 {
 	struct moves x;
-	(void)state;
 	with_database(&x);
 	x.pass_ticks = 50;
 	assert_int_equal(request(&x, "data", 1, NULL), 0);
@@ -110,10 +105,9 @@ static void a_volume_that_is_added_meanwhile_goes_along(void **state)
 	moves_close(&x);
 }
 
-static void requests_that_cannot_work_are_refused(void **state)
+static void requests_that_cannot_work_are_refused(void **)
 {
 	struct moves x;
-	(void)state;
 	moves_open(&x, 1);
 	add_service(&x, "db", 1, .volumes = { "data" }, .constraint = "node.hostname!=n1");
 	moves_spread(&x);
@@ -134,10 +128,9 @@ static void requests_that_cannot_work_are_refused(void **state)
 }
 
 /* After volume forget the old copy may be the only one with the real data. */
-static void a_copy_that_was_given_up_is_not_replaced(void **state)
+static void a_copy_that_was_given_up_is_not_replaced(void **)
 {
 	struct moves x;
-	(void)state;
 	with_database(&x);
 	assert_int_equal(request(&x, "data", 1, NULL), 0);
 	run_until(&x, MD_MOVE_DONE);
@@ -152,10 +145,9 @@ static void a_copy_that_was_given_up_is_not_replaced(void **state)
 	moves_close(&x);
 }
 
-static void a_successor_that_cannot_run_costs_nothing(void **state)
+static void a_successor_that_cannot_run_costs_nothing(void **)
 {
 	struct moves x;
-	(void)state;
 	with_database(&x);
 	x.rejects = "n1";
 	assert_int_equal(request(&x, "data", 1, NULL), 0);
@@ -169,10 +161,9 @@ static void a_successor_that_cannot_run_costs_nothing(void **state)
 	moves_close(&x);
 }
 
-static void last_passes_that_fail_pause_the_move(void **state)
+static void last_passes_that_fail_pause_the_move(void **)
 {
 	struct moves x;
-	(void)state;
 	with_database(&x);
 	x.last_error = "no space\nleft";
 	assert_int_equal(request(&x, "data", 1, NULL), 0);
@@ -232,18 +223,16 @@ static void interrupt(enum trouble trouble, int after_ticks)
 	moves_close(&x);
 }
 
-static void it_may_be_interrupted_at_any_moment(void **state)
+static void it_may_be_interrupted_at_any_moment(void **)
 {
-	(void)state;
 	for (enum trouble t = 0; t < TROUBLES; t++)
 		for (int ticks = 0; ticks < 20; ticks++)
 			interrupt(t, ticks);
 }
 
-static void only_the_target_reports_and_only_on_this_pass(void **state)
+static void only_the_target_reports_and_only_on_this_pass(void **)
 {
 	struct moves x;
-	(void)state;
 	with_database(&x);
 	assert_int_equal(request(&x, "data", 1, NULL), 0);
 	run_until(&x, MD_MOVE_FINISHING);
@@ -258,10 +247,9 @@ static void only_the_target_reports_and_only_on_this_pass(void **state)
 	moves_close(&x);
 }
 
-static void a_service_without_a_task_moves_and_wakes_there(void **state)
+static void a_service_without_a_task_moves_and_wakes_there(void **)
 {
 	struct moves x;
-	(void)state;
 	with_database(&x);
 	set_scale(&x.w, "db", 0);
 	run_s(&x, 2);
@@ -281,10 +269,9 @@ static void a_service_without_a_task_moves_and_wakes_there(void **state)
 	moves_close(&x);
 }
 
-static void a_prune_spares_what_any_service_names(void **state)
+static void a_prune_spares_what_any_service_names(void **)
 {
 	struct moves x;
-	(void)state;
 	moves_open(&x, 1);
 	for (int v = 0; v < VOLUMES; v++)
 		make_copy(&x, &x.nodes[1], v, FOREIGN);
@@ -303,10 +290,9 @@ static void a_prune_spares_what_any_service_names(void **state)
 	moves_close(&x);
 }
 
-static void a_volume_that_was_never_made_leaves_the_move(void **state)
+static void a_volume_that_was_never_made_leaves_the_move(void **)
 {
 	struct moves x;
-	(void)state;
 	with_database(&x);
 	set_scale(&x.w, "db", 0);
 	run_s(&x, 1);
@@ -327,9 +313,8 @@ static void a_volume_that_was_never_made_leaves_the_move(void **state)
 	moves_close(&x);
 }
 
-static void a_move_and_an_update_stop_one_task_at_a_time(void **state)
+static void a_move_and_an_update_stop_one_task_at_a_time(void **)
 {
-	(void)state;
 	for (int ticks = 0; ticks < 12; ticks++) {
 		struct moves x;
 		moves_open(&x, 1);
@@ -349,10 +334,9 @@ static void a_move_and_an_update_stop_one_task_at_a_time(void **state)
 
 /* ---- drain ---- */
 
-static void a_drain_moves_the_data_of_services(void **state)
+static void a_drain_moves_the_data_of_services(void **)
 {
 	struct moves x;
-	(void)state;
 	moves_open(&x, 1);
 	add_service(&x, "db", 1, .volumes = { "data" }, .pod = "shop", .constraint = "node.hostname!=n1");
 	add_service(&x, "proxy", 1, .pod = "shop", .constraint = "node.hostname!=n2");
@@ -380,10 +364,9 @@ static void a_drain_moves_the_data_of_services(void **state)
 	moves_close(&x);
 }
 
-static void a_drain_respects_room_and_waits_for_it(void **state)
+static void a_drain_respects_room_and_waits_for_it(void **)
 {
 	struct moves x;
-	(void)state;
 	moves_open(&x, 1);
 	add_service(&x, "db", 1, .volumes = { "data" }, .memory = 3 * GB);
 	add_service(&x, "cache", 1, .volumes = { "cache" }, .memory = 3 * GB);
@@ -405,10 +388,9 @@ static void a_drain_respects_room_and_waits_for_it(void **state)
 	moves_close(&x);
 }
 
-static void a_drained_node_runs_the_task_until_its_data_has_left(void **state)
+static void a_drained_node_runs_the_task_until_its_data_has_left(void **)
 {
 	struct moves x;
-	(void)state;
 	with_database(&x);
 	x.last_error = "it failed";
 	EDIT_NODE(&x, 0, n->spec.availability = MD_AVAIL_DRAIN);
@@ -432,10 +414,9 @@ static void a_drained_node_runs_the_task_until_its_data_has_left(void **state)
 	moves_close(&x);
 }
 
-static void a_reboot_and_a_drain_that_is_taken_back_move_nothing(void **state)
+static void a_reboot_and_a_drain_that_is_taken_back_move_nothing(void **)
 {
 	struct moves x;
-	(void)state;
 	with_database(&x);
 	EDIT_NODE(&x, 0, n->description.leaving = true);
 	run_s(&x, 5);
@@ -452,10 +433,9 @@ static void a_reboot_and_a_drain_that_is_taken_back_move_nothing(void **state)
 	moves_close(&x);
 }
 
-static void a_run_of_a_job_ends_first(void **state)
+static void a_run_of_a_job_ends_first(void **)
 {
 	struct moves x;
-	(void)state;
 	moves_open(&x, 1);
 	add_service(&x, "report", 1, .volumes = { "data" }, .job = true);
 	moves_spread(&x);
@@ -548,12 +528,11 @@ static void settle_and_check(struct moves *x)
 
 static uint64_t seed_now;
 
-static void random_schedules(void **state)
+static void random_schedules(void **)
 {
 	const char *count = getenv("SEEDS"), *one = getenv("SEED");
 	uint64_t first = one ? strtoull(one, NULL, 10) : 1, n = one ? 1 : count ? strtoull(count, NULL, 10) : 10;
 	size_t done = 0;
-	(void)state;
 	for (seed_now = first; seed_now < first + n; seed_now++) {
 		struct moves x;
 		struct mesh_rng rng;
@@ -578,9 +557,8 @@ static void random_schedules(void **state)
 	assert_true(one || done >= n);
 }
 
-static int name_the_seed(void **state)
+static int name_the_seed(void **)
 {
-	(void)state;
 	if (seed_now)
 		fprintf(stderr, "again: SEED=%llu\n", (unsigned long long)seed_now);
 	return 0;

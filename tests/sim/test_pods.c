@@ -84,10 +84,9 @@ static void set_node(struct world *w, const char *name, int state, int availabil
 	world_run_for(w, 90 * NS_PER_SEC);
 }
 
-static void stay_together(void **state)
+static void stay_together(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 4, 1);
 	world_add_service(&w, "web", 6, member);
 	world_run(&w);
@@ -133,10 +132,9 @@ static void stay_together(void **state)
 }
 
 /* Nodes have 8 GB. */
-static void need_room_for_all(void **state)
+static void need_room_for_all(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 2, 1);
 	shape.memory = 5 * GB;
 	world_add_service(&w, "db", 1, member);
@@ -173,10 +171,9 @@ static void need_room_for_all(void **state)
 	world_close(&w);
 }
 
-static void start_in_order(void **state)
+static void start_in_order(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 3, 1);
 	world_add_service(&w, "db", 2, member);
 	shape.after = "db";
@@ -211,10 +208,9 @@ static int endpoint_state(const struct world *w, const char *service)
 }
 
 /* While one of its tasks does not run, the pod gets no new connections. */
-static void healthy_as_one(void **state)
+static void healthy_as_one(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 2, 1);
 	shape.port = 8000;
 	world_add_service(&w, "web", 1, member);
@@ -244,10 +240,9 @@ static void refused(const struct world *w, const char *says)
 	sch_clear(&md_service_spec_schema, &s);
 }
 
-static void what_cannot_be_combined(void **state)
+static void what_cannot_be_combined(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 1, 1);
 	shape.port = 8000;
 	world_add_service(&w, "web", 1, member);
@@ -272,10 +267,9 @@ static void what_cannot_be_combined(void **state)
 }
 
 /* Nodes that come and go, updates and new leaders; then everything is together again. */
-static void at_random(void **state)
+static void at_random(void **)
 {
 	static const char *const names[] = { "a", "b", "c" };
-	(void)state;
 	for (uint64_t seed = 1; seed <= 60; seed++) {
 		struct world w;
 		struct mesh_rng rng;
@@ -310,10 +304,9 @@ static void at_random(void **state)
 }
 
 /* Without room for all of them nothing moves for ever, and what runs is together. */
-static void crowded(void **state)
+static void crowded(void **)
 {
 	static const char *const names[] = { "a", "b", "c" };
-	(void)state;
 	for (uint64_t seed = 1; seed <= 100; seed++) {
 		struct world w;
 		struct mesh_rng rng;

@@ -602,16 +602,14 @@ STORY(at_random)
 	}
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	cloud_open(1);
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	cloud_close();
 	return 0;
 }

@@ -686,9 +686,8 @@ static unsigned env(const char *name, unsigned otherwise)
 	return s ? (unsigned)strtoul(s, NULL, 10) : otherwise;
 }
 
-static void test_seeds(void **state)
+static void test_seeds(void **)
 {
-	(void)state;
 	unsigned one = env("MESH_SIM_SEED", 0), seeds = env("MESH_SIM_SEEDS", 200);
 	uint64_t elections = 0, applied = 0, reads = 0, restores = 0, changes = 0;
 	for (unsigned s = one ? one : 1; s <= (one ? one : seeds); s++) {
@@ -711,9 +710,8 @@ static void test_seeds(void **state)
 	}
 }
 
-static void test_seeds_with_lost_logs(void **state)
+static void test_seeds_with_lost_logs(void **)
 {
-	(void)state;
 	unsigned seeds = env("MESH_SIM_SEED", 0) ? 0 : env("MESH_SIM_SEEDS", 200) / 2;
 	uint64_t losses = 0;
 	for (unsigned s = 0; s < seeds; s++) {
@@ -725,9 +723,8 @@ static void test_seeds_with_lost_logs(void **state)
 	assert_true(seeds < 20 || losses > seeds);
 }
 
-static void test_same_seed_same_history(void **state)
+static void test_same_seed_same_history(void **)
 {
-	(void)state;
 	struct world a, b;
 	run(&a, 4);
 	run(&b, 4);

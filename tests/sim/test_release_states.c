@@ -205,11 +205,10 @@ static void act(struct team *t)
 	run(t, mesh_rng_below(&t->rng, 2) ? mesh_rng_below(&t->rng, 4) : 15);
 }
 
-static void test_what_has_completed_did_run_and_a_rollback_ends_there(void **state)
+static void test_what_has_completed_did_run_and_a_rollback_ends_there(void **)
 {
 	const char *one = getenv("MESH_SIM_SEED"), *many = getenv("MESH_SIM_SEEDS");
 	uint64_t first = one ? strtoull(one, NULL, 10) : 1, n = one ? 1 : many ? strtoull(many, NULL, 10) : 10;
-	(void)state;
 	for (uint64_t seed = first; seed < first + n; seed++) {
 		struct team t = { .seed = seed, .newest = 1, .web = 1, .job = 1 };
 		mesh_rng_seed(&t.rng, seed);
@@ -222,10 +221,9 @@ static void test_what_has_completed_did_run_and_a_rollback_ends_there(void **sta
 	}
 }
 
-static void test_a_failed_release_is_not_completed_by_another_clients_update(void **state)
+static void test_a_failed_release_is_not_completed_by_another_clients_update(void **)
 {
 	struct team t = { .web = 1, .job = 1 };
-	(void)state;
 	world_open(&t.w, 1);
 	push(&t);
 	run_to_the_end(&t);

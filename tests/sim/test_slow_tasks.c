@@ -111,10 +111,9 @@ static void request(struct site *x)
 	x->failed += l.code != 200;
 }
 
-static void note_pause(void *arg, const char *service, const char *task)
+static void note_pause(void *arg, const char *, const char *task)
 {
 	struct site *x = arg;
-	(void)service;
 	x->task[task[0] - '0'].paused = true;
 	x->paused++;
 }
@@ -184,9 +183,8 @@ static struct outcome one_of_four_is_slow(uint64_t seed, bool pausing)
 	return end(&x);
 }
 
-static void a_slow_task_leaves_the_p99(void **state)
+static void a_slow_task_leaves_the_p99(void **)
 {
-	(void)state;
 	EACH_SEED(seed, 4)
 	assert_true(one_of_four_is_slow(seed, true).p99 < one_of_four_is_slow(seed, false).p99 / 3);
 }
@@ -203,11 +201,10 @@ static struct outcome two_tasks(uint64_t seed, size_t workers, double load, bool
 	return end(&x);
 }
 
-static void a_slow_task_that_is_needed_stays(void **state)
+static void a_slow_task_that_is_needed_stays(void **)
 {
 	static const double loads[] = { 0.5, 0.8, 1, 1.1 };
 	const uint64_t seeds = 10;
-	(void)state;
 
 	for (size_t workers = 1; workers <= WORKERS_MAX; workers *= 2)
 		for (size_t i = 0; i < ARRAY_SIZE(loads); i++) {
@@ -307,10 +304,9 @@ static void compare_twins(enum trouble trouble, const char *name)
 	assert_true(worse <= seeds / 50);
 }
 
-static void programs_fare_no_worse(void **state)
+static void programs_fare_no_worse(void **)
 {
 	static const char *const names[TROUBLE_MAX] = { "healthy", "a slow start", "all are slow", "one is slow" };
-	(void)state;
 	for (enum trouble trouble = HEALTHY; trouble < TROUBLE_MAX; trouble++)
 		compare_twins(trouble, names[trouble]);
 }

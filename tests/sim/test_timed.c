@@ -115,10 +115,9 @@ static void go_to(struct world *w, const char *time)
 		assert_non_null(strstr(status(w)->missed_reason, reason));                                             \
 	} while (0)
 
-static void runs_at_its_time(void **state)
+static void runs_at_its_time(void **)
 {
 	struct world w;
-	(void)state;
 	memset(&shape, 0, sizeof(shape));
 	shape.cron = "0 3 * * *";
 	shape.zone = "Europe/Berlin";
@@ -142,10 +141,9 @@ static void runs_at_its_time(void **state)
 	world_close(&w);
 }
 
-static void overlaps(void **state)
+static void overlaps(void **)
 {
 	struct world w;
-	(void)state;
 	memset(&shape, 0, sizeof(shape));
 	shape.cron = "0 * * * *";
 	begin(&w, "2026-12-20T12:30:00Z");
@@ -195,10 +193,9 @@ static void overlaps(void **state)
 }
 
 /* An update changes the next run and leaves the present one alone. A node that joins waits, too. */
-static void changes_wait(void **state)
+static void changes_wait(void **)
 {
 	struct world w;
-	(void)state;
 	memset(&shape, 0, sizeof(shape));
 	shape.cron = "0 * * * *";
 	shape.global = true;
@@ -226,10 +223,9 @@ static void changes_wait(void **state)
 }
 
 /* The leader changes at the moment of the run: before its transaction, and between it and the tasks. */
-static void leaders_change(void **state)
+static void leaders_change(void **)
 {
 	struct world w;
-	(void)state;
 	memset(&shape, 0, sizeof(shape));
 	shape.cron = "0 3 * * *";
 	begin(&w, "2026-12-20T12:00:00Z");
@@ -254,10 +250,9 @@ static void leaders_change(void **state)
 	world_close(&w);
 }
 
-static void clocks_jump(void **state)
+static void clocks_jump(void **)
 {
 	struct world w;
-	(void)state;
 	memset(&shape, 0, sizeof(shape));
 	shape.cron = "0 3 * * *";
 	begin(&w, "2026-12-20T12:00:00Z");
@@ -288,10 +283,9 @@ static void clocks_jump(void **state)
 	world_close(&w);
 }
 
-static void managers_away(void **state)
+static void managers_away(void **)
 {
 	struct world w;
-	(void)state;
 	memset(&shape, 0, sizeof(shape));
 	shape.cron = "*/10 * * * *";
 	begin(&w, "2026-12-20T12:05:00Z");
@@ -319,7 +313,7 @@ static unsigned failing_starts(struct world *w, bool leaders_change)
 	return starts;
 }
 
-static void a_run_that_fails_ends(void **state)
+static void a_run_that_fails_ends(void **)
 {
 	static const struct {
 		struct md_restart_policy restart;
@@ -332,7 +326,6 @@ static void a_run_that_fails_ends(void **state)
 		{ { .condition = MD_RESTART_ON_FAILURE, .max_attempts = { true, 1 } }, false, 2 },
 		{ { .condition = MD_RESTART_ON_FAILURE, .max_attempts = { true, 9 } }, false, 10 },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct world w;
 		memset(&shape, 0, sizeof(shape));
@@ -350,10 +343,9 @@ static void a_run_that_fails_ends(void **state)
 }
 
 /* A task that a drain has stopped was an attempt, too. */
-static void a_drain_takes_an_attempt(void **state)
+static void a_drain_takes_an_attempt(void **)
 {
 	struct world w;
-	(void)state;
 	memset(&shape, 0, sizeof(shape));
 	shape.cron = "0 * * * *";
 	shape.restart = (struct md_restart_policy){ .condition = MD_RESTART_ON_FAILURE, .max_attempts = { true, 2 } };
@@ -364,10 +356,9 @@ static void a_drain_takes_an_attempt(void **state)
 	world_close(&w);
 }
 
-static void the_leader_lacks_the_zone(void **state)
+static void the_leader_lacks_the_zone(void **)
 {
 	struct world w;
-	(void)state;
 	memset(&shape, 0, sizeof(shape));
 	shape.cron = "0 3 * * *";
 	shape.zone = "Europe/Berlin";
@@ -391,9 +382,8 @@ static void the_leader_lacks_the_zone(void **state)
 }
 
 /* Random leaders, refused transactions and absences: a run for each time, or one for all that were missed. */
-static void at_random(void **state)
+static void at_random(void **)
 {
-	(void)state;
 	for (uint64_t seed = 1; seed <= 200; seed++) {
 		struct world w;
 		struct mesh_rng rng;

@@ -111,12 +111,11 @@ static void on_removal(struct box *b)
 
 /* ---- what is committed ---- */
 
-static void on_change(void *arg, const struct store_event *ev)
+static void on_change(void *, const struct store_event *ev)
 {
 	const struct md_meta *is = ev->new;
 	const struct md_task *was = ev->old, *t = ev->new;
 	struct mesh_err err = { 0 };
-	(void)arg;
 	RULE(holdings_follow(&truth.holdings, ev));
 	/* A volume's id follows from its name, a member's from its slot, and former addresses have that of their task. */
 	if (ev->kind == STORE_CREATED && ev->object != STORE_MEMBER && ev->object != STORE_VOLUME &&

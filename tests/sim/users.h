@@ -17,27 +17,24 @@ struct request {
 	struct file *file;
 };
 
-static int only_utc(const char *name, struct zone **out, struct mesh_err *err)
+static int only_utc(const char *, struct zone **out, struct mesh_err *)
 {
-	(void)name, (void)err;
 	*out = zone_of_rule("UTC0");
 	return 0;
 }
 
-static void on_request_done(void *arg, int code, const char *text, const struct mesh_err *err)
+static void on_request_done(void *, int code, const char *, const struct mesh_err *err)
 {
-	(void)arg, (void)text;
 	if (code)
 		tell("a request fails: %s", mesh_err_text(err, code));
 }
 
-static void on_request(void *arg, int code, const char *text, const struct mesh_err *failure)
+static void on_request(void *arg, int code, const char *, const struct mesh_err *)
 {
 	struct request *r = arg;
 	struct manager *mgr = r->d->m.manager;
 	struct str_list warnings = { 0 };
 	struct mesh_err err = { 0 };
-	(void)text, (void)failure;
 	if (code || r->d->p.dead || !mgr || over)
 		return;
 	struct store_tx *tx = store_tx_new(manager_store(mgr), clock_wall_ns());
@@ -146,9 +143,8 @@ static void set_availability(const struct admission *a, const struct md_node *n,
 	tell("%s is to be %s", n->description.hostname, md_availability_names.names[availability]);
 }
 
-static int drain_none(const struct admission *a, struct file *f, struct mesh_err *err)
+static int drain_none(const struct admission *a, struct file *, struct mesh_err *)
 {
-	(void)f, (void)err;
 	STORE_EACH(a->store, STORE_NODE, struct md_node, n)
 		set_availability(a, n, MD_AVAIL_ACTIVE);
 	return 0;
@@ -184,9 +180,8 @@ static int move(const struct admission *a, struct file *f, struct mesh_err *err)
 }
 
 /* A user gives up only data whose node is lost. */
-static int forget(const struct admission *a, struct file *f, struct mesh_err *err)
+static int forget(const struct admission *a, struct file *, struct mesh_err *err)
 {
-	(void)f;
 	STORE_EACH(a->store, STORE_VOLUME, struct md_volume, v) {
 		const struct md_volume_copy *c = md_volume_current(v);
 		const struct md_node *n = c ? store_get(a->store, STORE_NODE, c->node.s) : NULL;
@@ -197,9 +192,8 @@ static int forget(const struct admission *a, struct file *f, struct mesh_err *er
 }
 
 /* As the manual says, the user goes on with a standby only while the lost machine is off. */
-static int use_standby(const struct admission *a, struct file *f, struct mesh_err *err)
+static int use_standby(const struct admission *a, struct file *, struct mesh_err *err)
 {
-	(void)f;
 	STORE_EACH(a->store, STORE_VOLUME, struct md_volume, v) {
 		const struct md_volume_copy *c = md_volume_current(v), *standby = md_volume_standby(v);
 		if (c && standby && !links.on[host_of(c->node.s)])
@@ -209,10 +203,9 @@ static int use_standby(const struct admission *a, struct file *f, struct mesh_er
 }
 
 /* As "node reboot" with two names, which may be the same. The first is that of a needed member, if there is one. */
-static int reboot_nodes(const struct admission *a, struct file *f, struct mesh_err *err)
+static int reboot_nodes(const struct admission *a, struct file *, struct mesh_err *err)
 {
 	const struct machine *first = machine_of_needed_member();
-	(void)f;
 	reboots_clear_failed(a->tx);
 	for (int i = 0; i < 2; i++) {
 		const struct md_node *n = any(a->store, STORE_NODE);
@@ -244,11 +237,10 @@ static enum quality draw_quality(const struct file *f)
 	return chance(65) ? CRASHES : MISSING;
 }
 
-static void on_user(void *arg, uint64_t n)
+static void on_user(void *, uint64_t)
 {
 	struct file *f = &files[below(n_files)];
 	uint64_t what = below(mixed ? 30 : 26);
-	(void)arg, (void)n;
 	if (calm)
 		return;
 	later(NULL, (int64_t)below(3 * SEC), on_user, NULL, 0);

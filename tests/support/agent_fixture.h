@@ -32,11 +32,8 @@
 static struct image bb;
 static uv_timer_t images_timer;
 
-int images_open(uv_loop_t *loop, const char *dir, const char *shim, struct images **out, struct mesh_err *err)
+int images_open(uv_loop_t *loop, const char *, const char *, struct images **out, struct mesh_err *)
 {
-	(void)dir;
-	(void)shim;
-	(void)err;
 	uv_timer_init(loop, &images_timer);
 	*out = (struct images *)&bb;
 	return 0;
@@ -44,28 +41,24 @@ int images_open(uv_loop_t *loop, const char *dir, const char *shim, struct image
 
 static void (*images_close_cb)(void *arg);
 static void *images_close_arg;
-static inline void on_images_closed(uv_handle_t *h)
+static inline void on_images_closed(uv_handle_t *)
 {
-	(void)h;
 	images_close_cb(images_close_arg);
 }
 
-void images_close(struct images *im, void (*cb)(void *arg), void *arg)
+void images_close(struct images *, void (*cb)(void *arg), void *arg)
 {
-	(void)im;
 	images_close_cb = cb;
 	images_close_arg = arg;
 	uv_close((uv_handle_t *)&images_timer, on_images_closed);
 }
 
-void images_cancel(struct images *im)
+void images_cancel(struct images *)
 {
-	(void)im;
 }
 
-const struct image *images_find(struct images *im, const char *ref)
+const struct image *images_find(struct images *, const char *ref)
 {
-	(void)im;
 	return streq(ref, "bb:1") || streq(ref, bb.id) ? &bb : NULL;
 }
 
@@ -75,10 +68,9 @@ static struct {
 	void *arg;
 } pull;
 
-static inline void on_pull(uv_timer_t *t)
+static inline void on_pull(uv_timer_t *)
 {
 	struct mesh_err err = { 0 };
-	(void)t;
 	int code = mesh_fail(&err, MESH_E_NOT_FOUND, "No such image: %s", pull.ref);
 	pull.cb(pull.arg, code, NULL, &err);
 }
@@ -89,47 +81,35 @@ const struct image *images_kept(struct images *im, const char *id)
 }
 
 /* No image of this store comes from a registry, so none may be refreshed. */
-bool image_tag_may_move(const struct image *i, const char *ref)
+bool image_tag_may_move(const struct image *, const char *)
 {
-	(void)i, (void)ref;
 	return false;
 }
-void images_refresh(struct images *im, const char *ref, const char *auth, images_cb cb, void *arg)
+void images_refresh(struct images *, const char *ref, const char *, images_cb, void *)
 {
-	(void)im, (void)auth, (void)cb, (void)arg;
 	fail_msg("the registry was asked for %s", ref);
 }
-void images_set_use(struct images *im, images_use_fn use, void *arg)
+void images_set_use(struct images *, images_use_fn, void *)
 {
-	(void)im, (void)use, (void)arg;
 }
 
-void images_release(struct images *im)
+void images_release(struct images *)
 {
-	(void)im;
 }
 
-void images_make(struct images *im, const struct images_new *n, images_cb cb, void *arg)
+void images_make(struct images *, const struct images_new *, images_cb, void *)
 {
-	(void)im, (void)n, (void)cb, (void)arg;
 	abort(); /* no test of the agent makes images */
 }
 
-int images_save_args(struct images *im, const struct str_list *refs, const char *to, struct str_list *args,
-                     struct mesh_err *err)
+int images_save_args(struct images *, const struct str_list *, const char *, struct str_list *, struct mesh_err *err)
 {
-	(void)im, (void)refs, (void)to, (void)args;
 	return mesh_fail(err, MESH_E_UNSUPPORTED, "a double of the image store");
 }
 
-void images_pull(struct images *im, const char *ref, const char *platform, const char *auth, bool policy_always,
-                 images_progress progress, images_cb cb, void *arg)
+void images_pull(struct images *, const char *ref, const char *, const char *, bool, images_progress, images_cb cb,
+                 void *arg)
 {
-	(void)im;
-	(void)platform;
-	(void)auth;
-	(void)policy_always;
-	(void)progress;
 	snprintf(pull.ref, sizeof(pull.ref), "%s", ref);
 	pull.cb = cb;
 	pull.arg = arg;
@@ -172,9 +152,8 @@ static inline struct seen *seen_of(struct fix *f, const char *task)
 	return s;
 }
 
-static inline void on_status(void *arg, const char *task, const char *node, const struct md_task_status *st)
+static inline void on_status(void *arg, const char *task, const char *, const struct md_task_status *st)
 {
-	(void)node;
 	struct seen *s = seen_of(arg, task);
 	size_t n = strlen(s->path);
 	s->early = s->early || (st->container && st->state < MD_TASK_STARTING);
@@ -184,13 +163,9 @@ static inline void on_status(void *arg, const char *task, const char *node, cons
 	sch_copy(&md_task_status_schema, &s->last, st);
 }
 
-static inline void on_event(void *arg, const char *type, const char *action, const char *id,
-                            const struct str_map *attrs)
+static inline void on_event(void *arg, const char *, const char *action, const char *, const struct str_map *)
 {
 	struct fix *f = arg;
-	(void)type;
-	(void)id;
-	(void)attrs;
 	strs_add(&f->events, action);
 }
 
@@ -223,9 +198,8 @@ static inline void on_watch_flows(void *arg, const char *task)
 	seen_of(arg, task)->flows++;
 }
 
-static inline void on_deliver(void *arg, const char *task, bool reset)
+static inline void on_deliver(void *arg, const char *task, bool)
 {
-	(void)reset;
 	agent_delivered(((struct fix *)arg)->a, task);
 }
 
@@ -476,9 +450,8 @@ static inline struct seen *assign(struct fix *f, const struct md_task *t)
 		(rc) = PENDING;                                                                                        \
 	} while (0)
 
-static inline void on_done(void *arg, int code, const struct mesh_err *err)
+static inline void on_done(void *arg, int code, const struct mesh_err *)
 {
-	(void)err;
 	*(int *)arg = code;
 }
 
@@ -527,10 +500,9 @@ static inline bool on_line(void *arg, const struct agent_log_line *line)
 	return !l->pause_each;
 }
 
-static inline void on_log_done(void *arg, int code, const struct mesh_err *err)
+static inline void on_log_done(void *arg, int code, const struct mesh_err *)
 {
 	struct lines *l = arg;
-	(void)err;
 	assert_false(l->done);
 	l->done = true;
 	l->code = code;

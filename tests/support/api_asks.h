@@ -87,11 +87,10 @@ static inline void wait_for(const char *path, const char *key, const char *want)
 	fail_msg("%s: %s never became %s: %s", path, key, want, body());
 }
 
-static inline int start(void **state)
+static inline int start(void **)
 {
 	char path[100];
 	struct mesh_err err = { 0 };
-	(void)state;
 	snprintf(path, sizeof(path), "/tmp/mesh-test-api-%d.sock", getpid());
 	if (server_open(&server, path, &err))
 		return -1;
@@ -99,9 +98,8 @@ static inline int start(void **state)
 	return http_open(&client, path);
 }
 
-static inline int stop(void **state)
+static inline int stop(void **)
 {
-	(void)state;
 	http_close(&client);
 	server_stop(&server);
 	return 0;

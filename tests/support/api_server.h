@@ -55,9 +55,8 @@ static void srv_local(void *arg, struct api_local_state *out)
 	}
 }
 
-static struct agent *srv_agent(void *arg)
+static struct agent *srv_agent(void *)
 {
-	(void)arg;
 	return NULL;
 }
 
@@ -132,18 +131,15 @@ static void srv_init(void *arg, const struct api_init_request *r, api_done done,
 	done(done_arg, 0, world_node(&s->w, "n0")->meta.id, NULL);
 }
 
-static void srv_join(void *arg, const struct api_join_request *r, api_done done, void *done_arg)
+static void srv_join(void *, const struct api_join_request *, api_done done, void *done_arg)
 {
 	struct mesh_err err = { 0 };
-	(void)arg;
-	(void)r;
 	done(done_arg, mesh_fail(&err, MESH_E_INVALID, "invalid join token"), NULL, &err);
 }
 
-static void srv_leave(void *arg, bool force, api_done done, void *done_arg)
+static void srv_leave(void *arg, bool, api_done done, void *done_arg)
 {
 	struct server *s = arg;
-	(void)force;
 	world_close(&s->w);
 	s->w = (struct world){ 0 };
 	done(done_arg, 0, NULL, NULL);
@@ -228,17 +224,15 @@ static void srv_logs_close(struct api_logs *l)
 	uv_close((uv_handle_t *)&l->timer, srv_logs_free);
 }
 
-static int srv_check_published(void *arg, const struct md_port *p, struct mesh_err *err)
+static int srv_check_published(void *, const struct md_port *p, struct mesh_err *err)
 {
-	(void)arg;
 	if (p->published == 22)
 		return mesh_fail(err, MESH_E_IN_USE, "port 22/tcp is already in use on node n0 by sshd");
 	return 0;
 }
 
-static void srv_metrics(void *arg, struct buf *out)
+static void srv_metrics(void *, struct buf *out)
 {
-	(void)arg;
 	buf_puts(out, "mesh_test 1\n");
 }
 

@@ -33,27 +33,23 @@ static struct door_state state;
 static struct map silent, lowered;
 static struct buf input;
 
-static void on_reload(void *arg)
+static void on_reload(void *)
 {
-	(void)arg;
 	puts("reload");
 }
 
-static void on_applied(void *arg, uint64_t version)
+static void on_applied(void *, uint64_t version)
 {
-	(void)arg;
 	printf("applied %llu\n", (unsigned long long)version);
 }
 
-static void on_problem(void *arg, const char *text)
+static void on_problem(void *, const char *text)
 {
-	(void)arg;
 	printf("problem %.*s\n", text ? (int)strcspn(text, "\n") : 0, text ? text : "");
 }
 
-static void on_checked(void *arg, const char *task, uint32_t port)
+static void on_checked(void *, const char *task, uint32_t port)
 {
-	(void)arg;
 	printf("checked %s %u\n", task, port);
 }
 
@@ -79,15 +75,13 @@ static void obey(const struct order *o)
 	}
 }
 
-static void on_alloc(uv_handle_t *h, size_t n, uv_buf_t *b)
+static void on_alloc(uv_handle_t *, size_t n, uv_buf_t *b)
 {
-	(void)h;
 	*b = uv_buf_init((char *)buf_reserve(&input, n), (unsigned)n);
 }
 
-static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
+static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *)
 {
-	(void)b;
 	if (n < 0) {
 		door_proxy_close(proxy);
 		uv_close((uv_handle_t *)s, NULL);

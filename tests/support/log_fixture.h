@@ -14,17 +14,15 @@
 static char dir[64], json[80];
 static struct logw w;
 
-static inline int log_setup(void **state)
+static inline int log_setup(void **)
 {
-	(void)state;
 	strcpy(dir, "/tmp/mesh-log-XXXXXX");
 	w.fd = -1;
 	return !mkdtemp(dir) || chdir(dir) || snprintf(json, sizeof(json), "%s/c-json.log", dir) < 0;
 }
 
-static inline int log_teardown(void **state)
+static inline int log_teardown(void **)
 {
-	(void)state;
 	close(w.fd);
 	fs_remove_tree(dir);
 	return chdir("/");

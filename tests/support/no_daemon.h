@@ -7,8 +7,7 @@ int dial(const char *host, struct mesh_err *err)
 	return mesh_fail(err, MESH_E_UNSUPPORTED, "%s: there is no daemon in this test", host);
 }
 
-int dial_lost(const char *host, bool begun, int rc, struct mesh_err *err)
+int dial_lost(const char *, bool, int rc, struct mesh_err *)
 {
-	(void)host, (void)begun, (void)err;
 	return rc;
 }

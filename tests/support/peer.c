@@ -91,9 +91,8 @@ static void send_run(void)
 	sch_clear(&wire_run_schema, &run);
 }
 
-static void on_more(uv_idle_t *h)
+static void on_more(uv_idle_t *)
 {
-	(void)h;
 	for (int i = 0; i < 100; i++)
 		send_message(WIRE_HEARTBEAT, NULL);
 }
@@ -109,11 +108,10 @@ static void on_welcome(void)
 		uv_idle_start(&more, on_more);
 }
 
-static void on_open(void *unused, struct net_conn *c, const struct net_peer *peer)
+static void on_open(void *, struct net_conn *c, const struct net_peer *)
 {
 	struct peer_hello h = { .member = 7, .level = store_level_known };
 	struct buf b = { 0 };
-	(void)unused, (void)peer;
 	conn = c;
 	printf("open\n");
 	if (!strcmp(what, "raft")) {
@@ -143,13 +141,12 @@ static void on_open(void *unused, struct net_conn *c, const struct net_peer *pee
 	}
 }
 
-static void on_frame(void *unused, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
+static void on_frame(void *, struct net_conn *, uint16_t type, uint32_t, const uint8_t *p, size_t n)
 {
 	union {
 		struct wire_assign assign;
 		struct wire_ran ran;
 	} m = { 0 };
-	(void)unused, (void)c, (void)stream;
 	static size_t bytes;
 	if (type == NET_PEER)
 		end("heard", NULL, 0);
@@ -177,16 +174,14 @@ static void on_frame(void *unused, struct net_conn *c, uint16_t type, uint32_t s
 	}
 }
 
-static void on_close(void *unused, struct net_conn *c, const struct mesh_err *err)
+static void on_close(void *, struct net_conn *, const struct mesh_err *err)
 {
-	(void)unused, (void)c;
 	end("closed", err, err->code ? err->code : MESH_E_CLOSED);
 }
 
-static void on_certificate(void *unused, int code, const struct ca_joined *j, const struct mesh_err *err)
+static void on_certificate(void *, int code, const struct ca_joined *j, const struct mesh_err *err)
 {
 	struct mesh_err why = { 0 };
-	(void)unused;
 	if (code)
 		end("closed", err, code);
 	if (net_identity_save(j->identity, dir, &why))
@@ -195,9 +190,8 @@ static void on_certificate(void *unused, int code, const struct ca_joined *j, co
 	exit(0);
 }
 
-static void on_late(uv_timer_t *t)
+static void on_late(uv_timer_t *)
 {
-	(void)t;
 	end("still open", NULL, 0);
 }
 

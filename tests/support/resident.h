@@ -19,9 +19,8 @@ static uv_loop_t loop;
 static unsigned losses;
 static char last_loss[100];
 
-static inline void note_loss(void *arg, const char *name, const char *reason)
+static inline void note_loss(void *, const char *name, const char *reason)
 {
-	(void)arg;
 	losses++;
 	snprintf(last_loss, sizeof(last_loss), "%s: %s", name, reason);
 }

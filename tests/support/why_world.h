@@ -90,9 +90,8 @@ static inline void report(const struct md_task *t, const char *members)
 	assert_int_equal(send_record(t->node.s, t, json), 0);
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	store = store_new();
 	tx = store_tx_new(store, NOW);
 	for (unsigned k = 1; k <= 2; k++) {
@@ -106,9 +105,8 @@ static int setup(void **state)
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	store_tx_free(tx);
 	store_free(store);
 	why_facts_fini(&facts);

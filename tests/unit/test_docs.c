@@ -15,12 +15,11 @@ static const char *const drops[][2] = {
 
 static char *doc;
 
-static int setup(void **state)
+static int setup(void **)
 {
 	FILE *f = fopen("docs/reference/drops.md", "r"); /* tests run in the source's top directory */
 	size_t n;
 
-	(void)state;
 	if (!f)
 		return -1;
 	doc = xcalloc(1, 1 << 20);
@@ -29,16 +28,14 @@ static int setup(void **state)
 	return n ? 0 : -1;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	free(doc);
 	return 0;
 }
 
-static void every_drop_is_told(void **state)
+static void every_drop_is_told(void **)
 {
-	(void)state;
 	for (unsigned i = 0; i < ARRAY_SIZE(drops); i++) {
 		CLEAN_FREE char *row = xasprintf("\n| %u | `%s` | %s | ", i, drops[i][0], drops[i][1]);
 		const char *at = strstr(doc, row);
@@ -48,11 +45,10 @@ static void every_drop_is_told(void **state)
 	}
 }
 
-static void no_other_is(void **state)
+static void no_other_is(void **)
 {
 	CLEAN_FREE char *next = xasprintf("\n| %zu | `", ARRAY_SIZE(drops));
 
-	(void)state;
 	assert_null(strstr(doc, next));
 }
 

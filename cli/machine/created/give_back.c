@@ -16,11 +16,10 @@ static bool is_ready(const struct removal *r)
 }
 
 /* Without a known host key, another machine may answer at its address or socket. */
-static int look(struct machine *m, struct mesh_err *err)
+static int look(struct machine *m, struct mesh_err *)
 {
 	CLEAN_FREE char *known_hosts = record_file(m->record, "known_hosts");
 
-	(void)err;
 	if (!m->record || (remote_is_local(&m->at) ? !is_gone(m) : !access(known_hosts, F_OK)))
 		data_look(m);
 	return 0;

@@ -54,19 +54,17 @@ static int read_options(struct cli *c, json_t **options, struct mesh_err *err)
 	return rc;
 }
 
-static int driver_answers(const json_t *pool, const char *machine, struct mesh_err *err)
+static int driver_answers(const json_t *pool, const char *, struct mesh_err *err)
 {
-	(void)machine;
 	if (*js(pool, "ListError"))
 		return mesh_fail(err, MESH_E_INVALID, "%s", js(pool, "ListError"));
 	return pool ? !jo(pool, "Template") : MESH_E_NOT_FOUND;
 }
 
-static int has_minimum(const json_t *pool, const char *machine, struct mesh_err *err)
+static int has_minimum(const json_t *pool, const char *, struct mesh_err *err)
 {
 	const char *problem = js(pool, *js(pool, "Error") ? "Error" : "Message");
 
-	(void)machine;
 	if (!pool)
 		return MESH_E_NOT_FOUND;
 	if (pool_machines_in(pool, "ready") >= ji(pool, "Spec.Min") || jb(pool, "Spec.Paused"))

@@ -92,14 +92,13 @@ static void add_secrets(struct repository *r, const char *path, json_t *answer)
 	}
 }
 
-int repository_ship(void *arg, const char *stack, const char *path, bool writable, json_t **out, struct mesh_err *err)
+int repository_ship(void *arg, const char *stack, const char *path, bool, json_t **out, struct mesh_err *err)
 {
 	struct repository *r = arg;
 	CLEAN_FREE char *clean = path_clean(path);
 	const char *inside = repository_path(r, clean);
 	struct mesh_err why = { 0 };
 
-	(void)writable;
 	*out = json_object();
 	add_secrets(r, clean, *out);
 	if (json_object_get(r->secrets, inside))
@@ -131,8 +130,7 @@ void repository_warn_of_unused(const struct repository *r, struct str_list *warn
 }
 
 /* The loader asks only for what was not shipped. Whether a node has it, the leader cannot know. */
-bool repository_lacks(void *arg, const char *path)
+bool repository_lacks(void *, const char *)
 {
-	(void)arg, (void)path;
 	return true;
 }

@@ -210,9 +210,8 @@ static void on_ended(struct work *w, int status)
 	sending_close(s);
 }
 
-static void on_change(uv_fs_event_t *w, const char *file, int events, int status)
+static void on_change(uv_fs_event_t *w, const char *, int, int)
 {
-	(void)file, (void)events, (void)status;
 	sender_wake(((struct sending *)w->data)->sender);
 }
 

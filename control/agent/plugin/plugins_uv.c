@@ -174,9 +174,8 @@ static void list_volumes(struct plugins *ps, bool all)
 	}
 }
 
-static bool is_refreshed(struct plugins *ps, void *arg)
+static bool is_refreshed(struct plugins *ps, void *)
 {
-	(void)arg;
 	MAP_FOREACH(&ps->all, e) {
 		const struct plugin *p = e->value;
 		if (p->listing && !is_slow(p) && p->err.code != MESH_E_TIMEOUT)

@@ -114,11 +114,10 @@ static bool is_cancelled(const struct providing *p)
 	return p->t->a->closing || p->t->sm.phase != TK_PREPARE;
 }
 
-static bool is_mounted(struct plugins *ps, void *arg)
+static bool is_mounted(struct plugins *, void *arg)
 {
 	const struct providing *p = arg;
 	const struct plugin_mount *m = plugin_mount_get(p->t, p->v->name);
-	(void)ps;
 	return !m || m->path || m->err.code;
 }
 
@@ -240,9 +239,8 @@ bool plugin_task_mounted(const struct atask *t)
 	return plugin_mounts_pending(t->a->plugins, t->rec.task.meta.id, NULL);
 }
 
-static bool is_unmounted(struct plugins *ps, void *arg)
+static bool is_unmounted(struct plugins *, void *arg)
 {
-	(void)ps;
 	return !plugin_task_mounted(arg);
 }
 
@@ -254,9 +252,8 @@ void plugin_task_unmount(struct atask *t, void (*then)(void *arg))
 	plugins_await(ps, is_unmounted, alone ? MIN(ps->timeout_ms, UNMOUNT_SHORT_MS) : ps->timeout_ms, then, t);
 }
 
-static void on_forgotten(void *arg, int code, const struct mesh_err *err)
+static void on_forgotten(void *, int code, const struct mesh_err *err)
 {
-	(void)arg;
 	if (code)
 		log_warn("an anonymous volume stays reason=\"%s\"", err->msg);
 }

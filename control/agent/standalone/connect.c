@@ -101,11 +101,9 @@ static void attempt_end(struct attempt *x, int code, const struct mesh_err *err)
 	free(x);
 }
 
-static void on_undone(void *arg, int code, const struct mesh_err *err)
+static void on_undone(void *arg, int, const struct mesh_err *)
 {
 	struct attempt *x = arg;
-	(void)code;
-	(void)err;
 	attempt_end(x, MESH_E_RUNTIME, &x->failure);
 }
 

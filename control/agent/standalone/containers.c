@@ -134,10 +134,9 @@ bool standalone_any_runs(const struct agent *a)
 
 /* ---- end, removal ---- */
 
-static void on_returned(void *arg, int code, const struct mesh_err *err)
+static void on_returned(void *arg, int, const struct mesh_err *)
 {
 	struct atask *t = arg;
-	(void)code, (void)err;
 	if (t->rec.task.spec.attachment->auto_remove && !t->sm.remove)
 		standalone_remove(t, NULL, NULL);
 	t->works--;

@@ -290,9 +290,8 @@ static void detach(struct lease *x)
 
 /* ---- requests to the managers ---- */
 
-static void ignore(void *arg, int code, const struct mesh_err *err)
+static void ignore(void *, int, const struct mesh_err *)
 {
-	(void)arg, (void)code, (void)err;
 }
 
 /* If the managers miss this, they assign the task again, and leases_on_assigned repeats it. */
@@ -328,10 +327,9 @@ static struct removals *removals_new(agent_done_fn cb, void *arg)
 	return r;
 }
 
-static void on_removal(void *arg, int code, const struct mesh_err *err)
+static void on_removal(void *arg, int, const struct mesh_err *)
 {
 	struct removals *r = arg;
-	(void)code, (void)err;
 	if (--r->open)
 		return;
 	r->cb(r->arg, 0, NULL);

@@ -73,10 +73,9 @@ void agent_attach_resume(struct agent_attach *at)
 	(void)uv_read_start((uv_stream_t *)&at->pipe, handle_read_buffer, on_read); /* it succeeded before */
 }
 
-static void on_written(uv_stream_t *s, size_t n, int status)
+static void on_written(uv_stream_t *s, size_t, int status)
 {
 	struct agent_attach *at = s->data;
-	(void)n;
 	at->writes--;
 	if (at->over)
 		return;
@@ -96,9 +95,8 @@ static void put(struct agent_attach *at, const void *p, size_t n)
 	at->full = uv_stream_get_write_queue_size((uv_stream_t *)&at->pipe) > INPUT_FULL;
 }
 
-static void on_shut(uv_shutdown_t *req, int status)
+static void on_shut(uv_shutdown_t *req, int)
 {
-	(void)status;
 	free(req);
 }
 

@@ -220,10 +220,9 @@ void agent_exec_resize(struct agent_exec *e, uint16_t rows, uint16_t cols)
 		child_resize_terminal(e->child, rows, cols);
 }
 
-static void on_console(uv_poll_t *p, int status, int events)
+static void on_console(uv_poll_t *p, int, int)
 {
 	struct agent_exec *e = p->data;
-	(void)status, (void)events;
 	CLEAN_CLOSE int conn = accept4(e->console_fd, NULL, NULL, SOCK_CLOEXEC);
 	if (conn < 0)
 		return;
@@ -339,10 +338,9 @@ static void on_exited(void *arg)
 		uv_timer_stop(&e->timer);
 }
 
-static void on_done(void *arg, int code, struct buf *out, struct buf *errout)
+static void on_done(void *arg, int code, struct buf *, struct buf *)
 {
 	struct agent_exec *e = arg;
-	(void)out, (void)errout;
 	e->child = NULL;
 	e->exited = true;
 	e->status = code;

@@ -170,10 +170,9 @@ static void on_ready_result(struct health *h, bool ok)
 	atask_save(t);
 }
 
-static bool on_data(void *arg, int stream, const uint8_t *p, size_t n)
+static bool on_data(void *arg, int, const uint8_t *p, size_t n)
 {
 	struct health *h = arg;
-	(void)stream;
 	size_t room = sizeof(h->last) - h->last_len;
 	n = n < room ? n : room;
 	memcpy(h->last + h->last_len, p, n);

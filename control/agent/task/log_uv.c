@@ -109,9 +109,8 @@ static void on_turn(uv_timer_t *timer)
 	turn_soon(l, 0);
 }
 
-static void on_change(uv_fs_event_t *w, const char *file, int events, int status)
+static void on_change(uv_fs_event_t *w, const char *, int, int)
 {
-	(void)file, (void)events, (void)status;
 	struct agent_log *l = w->data;
 	if (!uv_is_active((uv_handle_t *)&l->timer))
 		turn_soon(l, 0);

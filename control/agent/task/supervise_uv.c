@@ -44,10 +44,9 @@ void shim_order(struct atask *t, const char *fmt, ...)
 		log_warn("order to a shim failed task=%s order=%.*s", t->rec.task.meta.id, n - 1, line);
 }
 
-static void on_shim_exit(void *arg, int code, struct buf *out, struct buf *errout)
+static void on_shim_exit(void *arg, int code, struct buf *, struct buf *)
 {
 	struct atask *t = arg;
-	(void)out, (void)errout;
 	log_debug("shim ended task=%s status=%d", t->rec.task.meta.id, code);
 	t->shim = NULL;
 	atask_maybe_gone(t);
@@ -194,16 +193,14 @@ void shim_gone(struct atask *t)
 	atask_maybe_gone(t);
 }
 
-static void on_alloc(uv_handle_t *h, size_t want, uv_buf_t *b)
+static void on_alloc(uv_handle_t *h, size_t, uv_buf_t *b)
 {
-	(void)want;
 	struct atask *t = h->data;
 	*b = uv_buf_init(t->in + t->in_len, (unsigned)(sizeof(t->in) - 1 - t->in_len));
 }
 
-static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
+static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *)
 {
-	(void)b;
 	struct atask *t = s->data;
 	if (n < 0) {
 		atask_close_handle(t, &t->sock, &t->sock_on);
@@ -480,10 +477,9 @@ void shim_spawn(struct atask *t)
 	vec_push(&t->a->spawn_queue, t);
 }
 
-static void on_taken_over(struct agent *a, void *arg)
+static void on_taken_over(struct agent *, void *arg)
 {
 	struct atask *t = arg;
-	(void)a;
 	if (t->sm.phase == TK_START)
 		shim_order(t, volumes_need_stamps(t) || volumes_check_start(t, &(struct mesh_err){ 0 }) ? "abort\n"
 		                                                                                        : "go\n");

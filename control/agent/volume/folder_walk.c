@@ -55,9 +55,8 @@ bool folder_walk(const char *path, size_t max, folder_file_fn fn, void *arg)
 	return whole;
 }
 
-static bool end_at_once(void *arg, const char *name, const struct stat *st)
+static bool end_at_once(void *, const char *, const struct stat *)
 {
-	(void)arg, (void)name, (void)st;
 	return false;
 }
 
@@ -66,10 +65,9 @@ bool folder_has_files(const char *path)
 	return !folder_walk(path, LOOK_MAX, end_at_once, NULL) && !folder_is_empty(path);
 }
 
-static bool add_file(void *arg, const char *name, const struct stat *st)
+static bool add_file(void *arg, const char *, const struct stat *st)
 {
 	struct wire_path *out = arg;
-	(void)name;
 
 	if (ckd_add(&out->size, out->size, st->st_size))
 		out->size = INT64_MAX;

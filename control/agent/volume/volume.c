@@ -80,9 +80,8 @@ static void detached_close(struct work *w)
 	close(TAKE_FD(CONTAINER_OF(w, struct detached, w)->fd));
 }
 
-static void on_detached(struct work *w, int status)
+static void on_detached(struct work *, int status)
 {
-	(void)w;
 	if (status == MESH_E_TIMEOUT)
 		log_warn("the file system of a volume that was unmounted does not answer");
 }

@@ -33,11 +33,10 @@ static void finish(struct volume_mount *m, int code, struct mesh_err *err)
 	free(m);
 }
 
-static void on_mounted(void *arg, int code, struct buf *out, struct buf *errout)
+static void on_mounted(void *arg, int code, struct buf *, struct buf *errout)
 {
 	struct volume_mount *m = arg;
 	struct mesh_err err = { 0 };
-	(void)out;
 	(void)unlink(m->fstab);
 	/* "mount: MOUNTPOINT: reason", then lines with general advice */
 	char *text = (char *)(uintptr_t)buf_str(errout), *why = strstr(text, "_data: ");

@@ -25,10 +25,9 @@ static void change_end(struct change *c)
 
 static void change_go(struct change *c);
 
-static void on_committed(void *arg, int code, const char *text, const struct mesh_err *err)
+static void on_committed(void *arg, int code, const char *, const struct mesh_err *err)
 {
 	struct change *c = arg;
-	(void)text;
 	if (!req_live(c->r)) {
 		change_end(c);
 		return;
@@ -54,10 +53,9 @@ static void on_committed(void *arg, int code, const char *text, const struct mes
 	change_end(c);
 }
 
-static void on_synced(void *arg, int code, const char *text, const struct mesh_err *err)
+static void on_synced(void *arg, int code, const char *, const struct mesh_err *err)
 {
 	struct change *c = arg;
-	(void)text;
 	if (req_live(c->r) && !code) {
 		change_go(c);
 		return;

@@ -103,10 +103,9 @@ static void on_poll_closed(uv_handle_t *h)
 	api_handle_closed(c->api);
 }
 
-static void on_closed(void *arg, bool detached)
+static void on_closed(void *arg, bool)
 {
 	struct connection *c = arg;
-	(void)detached;
 	uv_close((uv_handle_t *)&c->poll, on_poll_closed);
 	if (c->complete)
 		close(c->relay.fd);

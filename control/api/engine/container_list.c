@@ -287,11 +287,10 @@ static bool take_ended(void *arg, const struct agent_container *c)
 	return true;
 }
 
-static void prune_next(void *arg, int code, const struct mesh_err *err)
+static void prune_next(void *arg, int code, const struct mesh_err *)
 {
 	struct pruning *p = arg;
 	struct agent_container c;
-	(void)err;
 	/* The container may have been removed meanwhile: it counts as deleted. */
 	if (p->at && (!code || code == MESH_E_NOT_FOUND)) {
 		strs_add(&p->done, p->ids.v[p->at - 1]);

@@ -343,11 +343,10 @@ static void put_path(struct buf *out, const char *path)
 	}
 }
 
-static enum MHD_Result put_query(void *cls, enum MHD_ValueKind kind, const char *key, size_t key_len, const char *value,
+static enum MHD_Result put_query(void *cls, enum MHD_ValueKind, const char *key, size_t key_len, const char *value,
                                  size_t value_len)
 {
 	struct line *l = cls;
-	(void)kind;
 	buf_put_u8(l->out, (uint8_t)l->before);
 	put_escaped(l->out, key, key_len);
 	if (value) {
@@ -370,12 +369,11 @@ static bool is_field(const char *name, const char *value)
 	return *name;
 }
 
-static enum MHD_Result put_header(void *cls, enum MHD_ValueKind kind, const char *key, const char *value)
+static enum MHD_Result put_header(void *cls, enum MHD_ValueKind, const char *key, const char *value)
 {
 	static const char *const own[] = { "Host",       "Content-Length", "Transfer-Encoding", "Expect",
 		                           "Connection", "Keep-Alive",     API_READ_ONLY_HEADER };
 	struct line *l = cls;
-	(void)kind;
 	for (size_t i = 0; i < ARRAY_SIZE(own); i++)
 		if (strcasecmp(key, own[i]) == 0)
 			return MHD_YES;

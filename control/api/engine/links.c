@@ -63,11 +63,10 @@ struct sought {
 	char *target;
 };
 
-static void match_link(void *arg, const char *owner, const char *link)
+static void match_link(void *arg, const char *, const char *link)
 {
 	struct sought *s = arg;
 	size_t n = strcspn(link, ":");
-	(void)owner;
 	if (!s->target && streq(alias_of(link), s->alias))
 		s->target = xstrndup(link, n);
 }

@@ -92,11 +92,10 @@ struct reply {
 	struct jw w;
 };
 
-static void on_known(void *arg, int code, const struct mesh_err *err)
+static void on_known(void *arg, int code, const struct mesh_err *)
 {
 	CLEAN_FREE struct reply *x = arg;
 	CLEAN_REQ struct req *r = x->r;
-	(void)err;
 	if (code)
 		smap_set(&r->headers, "X-Mesh-Warning",
 		         "the managers do not know of this yet: check meshctl volume ls before a service uses the "

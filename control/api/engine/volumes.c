@@ -218,10 +218,9 @@ static void on_removed(void *arg, int code, const struct mesh_err *err)
 		volume_reply_when_known(r, 204, NULL);
 }
 
-static void remove_volume(void *arg, int code, const struct mesh_err *err)
+static void remove_volume(void *arg, int code, const struct mesh_err *)
 {
 	CLEAN_REQ struct req *r = arg;
-	(void)err;
 	if (!req_live(r))
 		return;
 	if (code && !req_flag(r, "force"))
@@ -233,10 +232,9 @@ static void remove_volume(void *arg, int code, const struct mesh_err *err)
 		driver_volume_remove(api_agent(r->api), r->arg[0], req_flag(r, "force"), on_removed, req_ref(r));
 }
 
-static void remove_old_copy(void *arg, int code, const struct mesh_err *err)
+static void remove_old_copy(void *arg, int code, const struct mesh_err *)
 {
 	CLEAN_REQ struct req *r = arg;
-	(void)err;
 	if (!req_live(r))
 		return;
 	if (code || agent_volume_last(api_agent(r->api), r->arg[0]))
@@ -375,11 +373,10 @@ static void on_measured(void *arg, const int64_t *bytes)
 	strs_clear(&p->dirs);
 }
 
-static void prune(void *arg, int code, const struct mesh_err *err)
+static void prune(void *arg, int code, const struct mesh_err *)
 {
 	struct pruning *p = arg;
 	struct agent *agent = req_live(p->r) ? p->l.agent : NULL;
-	(void)err;
 	p->unsure = code;
 	p->all = p->all && !code;
 	if (agent)

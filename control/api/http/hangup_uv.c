@@ -27,11 +27,10 @@ static void on_closed(uv_handle_t *h)
 	api_handle_closed(a);
 }
 
-static void on_event(uv_poll_t *h, int status, int events)
+static void on_event(uv_poll_t *h, int, int)
 {
 	struct gone *g = CONTAINER_OF(h, struct gone, poll);
 	struct pollfd p = { .fd = g->fd };
-	(void)status, (void)events;
 	(void)uv_poll_stop(h);
 	void (*fn)(void *) = TAKE(g->fn);
 	if (fn && poll(&p, 1, 0) == 1)

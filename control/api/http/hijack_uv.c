@@ -85,10 +85,9 @@ static void watch_end(struct hijack *h)
 		h->gone = gone_watch(h->api, fd, on_gone, h);
 }
 
-static void on_written(uv_stream_t *s, size_t n, int status)
+static void on_written(uv_stream_t *s, size_t, int status)
 {
 	struct hijack *h = CONTAINER_OF(s, struct hijack, pipe);
-	(void)n;
 	if (h->closing || h->deaf)
 		return;
 	if (status)
@@ -109,9 +108,8 @@ bool hijack_write(struct hijack *h, const void *p, size_t n)
 	return !h->full;
 }
 
-static void on_shutdown(uv_shutdown_t *req, int status)
+static void on_shutdown(uv_shutdown_t *req, int)
 {
-	(void)status;
 	hijack_close(req->data);
 }
 
@@ -181,11 +179,10 @@ void hijack_hold(struct hijack *h, bool hold)
 
 /* ---- taking the connection over ---- */
 
-static void on_upgrade(void *cls, struct MHD_Connection *conn, void *con_cls, const char *extra, size_t extra_n,
-                       MHD_socket sock, struct MHD_UpgradeResponseHandle *urh)
+static void on_upgrade(void *cls, struct MHD_Connection *, void *, const char *extra, size_t extra_n, MHD_socket sock,
+                       struct MHD_UpgradeResponseHandle *urh)
 {
 	struct hijack *h = cls;
-	(void)conn, (void)con_cls;
 	h->urh = urh;
 	h->opened = true;
 	h->r->hijack = NULL;

@@ -138,10 +138,9 @@ struct several {
 	struct str_list *out;
 };
 
-static enum MHD_Result take_value(void *arg, enum MHD_ValueKind kind, const char *key, const char *value)
+static enum MHD_Result take_value(void *arg, enum MHD_ValueKind, const char *key, const char *value)
 {
 	struct several *s = arg;
-	(void)kind;
 	if (strcmp(key, s->key) == 0)
 		strs_add(s->out, value ? value : "");
 	return MHD_YES;
@@ -447,11 +446,10 @@ static enum MHD_Result send_answer(struct req *r, struct MHD_Connection *conn)
 }
 
 static enum MHD_Result on_request(void *cls, struct MHD_Connection *conn, const char *url, const char *method,
-                                  const char *version, const char *data, size_t *size, void **con_cls)
+                                  const char *, const char *data, size_t *size, void **con_cls)
 {
 	struct api *a = cls;
 	struct req *r = *con_cls;
-	(void)version;
 	if (!r) {
 		*con_cls = r = req_new(a, conn);
 		if (r->client && r->client->over_limit) {
@@ -494,9 +492,8 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *conn, const 
 	return MHD_YES;
 }
 
-static void on_completed(void *cls, struct MHD_Connection *conn, void **con_cls, enum MHD_RequestTerminationCode why)
+static void on_completed(void *, struct MHD_Connection *, void **con_cls, enum MHD_RequestTerminationCode)
 {
-	(void)cls, (void)conn, (void)why;
 	struct req *r = *con_cls;
 	*con_cls = NULL;
 	if (!r)
@@ -532,9 +529,8 @@ void api_pump_soon(struct api *a)
 		(void)uv_timer_start(&a->timer, on_timer, 0, 0);
 }
 
-static void on_ready(uv_poll_t *p, int status, int events)
+static void on_ready(uv_poll_t *p, int, int)
 {
-	(void)status, (void)events;
 	pump(CONTAINER_OF(p, struct api, poll));
 }
 

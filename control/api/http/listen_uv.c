@@ -147,9 +147,8 @@ static void on_unwatched(uv_handle_t *h)
 }
 
 /* The keeper sends nothing, so a readable connection means that it has ended. */
-static void on_keeper_gone(uv_poll_t *p, int status, int events)
+static void on_keeper_gone(uv_poll_t *p, int, int)
 {
-	(void)status, (void)events;
 	log_warn("the process that keeps the API socket while meshd restarts has ended; starting another");
 	if (!uv_is_closing((uv_handle_t *)p))
 		uv_close((uv_handle_t *)p, on_unwatched);
@@ -245,11 +244,10 @@ void api_socket_release(const char *keep)
 	}
 }
 
-static void on_client(uv_poll_t *p, int status, int events)
+static void on_client(uv_poll_t *p, int, int)
 {
 	struct listener *l = CONTAINER_OF(p, struct listener, clients);
 	int fd = accept4(l->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
-	(void)status, (void)events;
 	if (fd >= 0)
 		api_serve(l->api, fd, NULL);
 }

@@ -52,10 +52,9 @@ static ssize_t end_with_error(const struct stream *s)
 	return MHD_CONTENT_READER_END_WITH_ERROR;
 }
 
-static ssize_t stream_read(void *cls, uint64_t pos, char *to, size_t max)
+static ssize_t stream_read(void *cls, uint64_t, char *to, size_t max)
 {
 	struct stream *s = cls;
-	(void)pos;
 	if (s->failed)
 		return end_with_error(s);
 	size_t left = s->out.len - s->sent, n = left < max ? left : max;

@@ -503,11 +503,10 @@ struct unknown { /* a name that its registry does not know */
 	struct mesh_err err;
 };
 
-static void on_elsewhere(void *arg, int code, const char *id, const struct mesh_err *err)
+static void on_elsewhere(void *arg, int code, const char *id, const struct mesh_err *)
 {
 	CLEAN_FREE struct unknown *u = arg;
 	struct image_remote remote = { .media_type = "application/vnd.docker.distribution.manifest.v2+json" };
-	(void)err;
 	snprintf(remote.digest, sizeof(remote.digest), "%s", id ? id : "");
 	on_remote(u->r, code ? u->code : 0, &remote, &u->err);
 }

@@ -17,10 +17,9 @@ static void on_accepted(void *arg, const struct images_line *line)
 	req_reply_close(r, 200, &w);
 }
 
-static void on_ended(void *arg, int code, const struct image *none, const struct mesh_err *err)
+static void on_ended(void *arg, int code, const struct image *, const struct mesh_err *err)
 {
 	CLEAN_REQ struct req *r = arg;
-	(void)none;
 	if (code && req_live(r)) /* after a 401, docker's client asks for another password */
 		req_error(r, code == MESH_E_UNAUTHORIZED ? 401 : 500, "%s", mesh_err_text(err, code));
 }

@@ -108,11 +108,10 @@ static void commit(struct commit *c, struct mesh_err *err)
 	free(c);
 }
 
-static void on_paused(void *arg, int code, const struct mesh_err *err)
+static void on_paused(void *arg, int code, const struct mesh_err *)
 {
 	struct commit *c = arg;
 	struct mesh_err e = { 0 };
-	(void)err;
 	if (code)
 		c->m->id[0] = '\0'; /* it has ended, or a user paused it: on_made must not resume it */
 	commit(c, &e);
@@ -244,11 +243,10 @@ static void on_stream_closed(void *arg)
 	saving_free(s);
 }
 
-static void on_head(void *arg, const struct agent_files_head *h)
+static void on_head(void *arg, const struct agent_files_head *)
 {
 	static const struct stream_ops ops = { on_stream_drained, on_stream_closed };
 	struct saving *s = arg;
-	(void)h;
 	if (req_live(s->r))
 		s->stream = req_stream(s->r, 200, "application/x-tar", &ops, s);
 }

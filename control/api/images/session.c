@@ -9,9 +9,8 @@ static void on_open(void *arg, struct hijack *h)
 	*(struct hijack **)arg = h;
 }
 
-static void on_data(void *arg, const uint8_t *p, size_t n)
+static void on_data(void *arg, const uint8_t *, size_t n)
 {
-	(void)p;
 	if (!n)
 		hijack_end(*(struct hijack **)arg);
 }

@@ -250,11 +250,10 @@ static void on_connect_end(void *arg)
 }
 
 /* Nodes keep their listeners until the question is closed. */
-static void on_connected(void *arg, const char *node, int code, const struct mesh_err *err)
+static void on_connected(void *arg, const char *node, int code, const struct mesh_err *)
 {
 	struct visit *v = arg;
 	(void)code; /* the node's connections count as not tried */
-	(void)err;
 	if (!map_del(&v->connecting, node) || v->connecting.count)
 		return;
 	rpc_ask_cancel(v->connect);

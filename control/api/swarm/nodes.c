@@ -23,9 +23,8 @@ static const struct filter_def node_filters[] = {
  * leader: the Raft id of the manager that leads, 0: not known. A new leader answers before it has written into the
  * store that it leads.
  */
-static void write_node(struct jw *w, const struct store *s, const void *obj, uint64_t leader)
+static void write_node(struct jw *w, const struct store *, const void *obj, uint64_t leader)
 {
-	(void)s;
 	struct md_node n = *(const struct md_node *)obj;
 	struct md_manager_status status;
 	if (n.manager && leader) {

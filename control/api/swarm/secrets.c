@@ -51,9 +51,8 @@ static const struct filter_def secret_filters[] = {
 	{ NULL, 0, 0, NULL },
 };
 
-static void write_object(struct jw *w, const struct store *s, const void *o, uint64_t kind)
+static void write_object(struct jw *w, const struct store *, const void *o, uint64_t kind)
 {
-	(void)s;
 	md_json_write(w, store_kind_schema((enum store_kind)kind), o);
 }
 

@@ -56,9 +56,8 @@ static void on_done(void *arg, int code, const char *text, const struct mesh_err
 	req_reply_json(r, 200, &w);
 }
 
-static void on_done_quiet(void *arg, int code, const char *text, const struct mesh_err *err)
+static void on_done_quiet(void *arg, int code, const char *, const struct mesh_err *err)
 {
-	(void)text;
 	on_done(arg, code, NULL, err);
 }
 

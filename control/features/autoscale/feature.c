@@ -102,10 +102,9 @@ static void mark(struct disp *d, const struct store_event *ev)
 		disp_mark_naming(d);
 }
 
-static void extend_service(const struct store *s, const struct md_service *svc, const struct md_network *net,
+static void extend_service(const struct store *s, const struct md_service *svc, const struct md_network *,
                            const struct md_labels *labels, struct dp_service *o)
 {
-	(void)net;
 	if (!labels)
 		return;
 	o->wake = scale_wake(svc);

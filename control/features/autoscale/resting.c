@@ -56,9 +56,8 @@ static bool starts_beside(const struct reconcile *rec, const struct slot *s)
 }
 
 /* The lowest numbers wake first, so the slots in use are always below those that rest. */
-void resting_choose(struct feature_ctx *c, struct reconcile *rec)
+void resting_choose(struct feature_ctx *, struct reconcile *rec)
 {
-	(void)c;
 	if (!scale_wake(rec->svc))
 		return;
 	uint64_t want = md_service_wanted(rec->svc), taken = 0;

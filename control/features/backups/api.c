@@ -327,9 +327,8 @@ static void api_restore_note(struct req *r)
 		req_change(r, note_restore, req_reply_ok);
 }
 
-static int abandon_restore(struct req *r, struct store_tx *tx, struct mesh_err *err)
+static int abandon_restore(struct req *, struct store_tx *tx, struct mesh_err *err)
 {
-	(void)r;
 	return restore_abandon(tx, err);
 }
 

@@ -15,10 +15,9 @@ static int check_secret_removal(const struct store *s, const struct md_secret *s
 }
 
 /* A cluster that is half restored, or restored as an exercise, must not write the latest backup. */
-static void restored(struct store_tx *tx, const char *self)
+static void restored(struct store_tx *tx, const char *)
 {
 	struct md_backup *b = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
-	(void)self;
 	if (!b)
 		return;
 

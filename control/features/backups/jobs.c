@@ -26,12 +26,10 @@ struct search {
 	const struct md_node *found;
 };
 
-static void find_unconnected(void *arg, const char *node, bool connected, uint64_t sent, uint64_t acked)
+static void find_unconnected(void *arg, const char *node, bool connected, uint64_t, uint64_t)
 {
 	struct search *s = arg;
 	const struct md_node *n = store_get(s->store, STORE_NODE, node);
-	(void)sent;
-	(void)acked;
 
 	if (!connected && n && n->status.state == MD_NODE_READY)
 		s->found = n;
@@ -155,10 +153,9 @@ static void posts(struct runner *r, struct posts *out)
 		            &(struct post){ .id = (char[]){ MD_BACKUP_ID }, .at = at }, out);
 }
 
-static bool posted(struct runner *r, struct store_tx *tx, const struct post *p, const char *error, bool last)
+static bool posted(struct runner *, struct store_tx *tx, const struct post *p, const char *error, bool last)
 {
 	struct md_backup *b = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
-	(void)r;
 
 	notice_attempted(b->notify, error, last);
 	if (last)

@@ -47,11 +47,9 @@ static int admit_errors(const struct str_map *l, struct mesh_err *err)
 	return 0;
 }
 
-static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
+static int admit_service(const struct admission *, const struct md_service_spec *spec, const struct md_service *,
                          struct mesh_err *err)
 {
-	(void)a;
-	(void)old;
 	const struct str_map *l = &spec->labels;
 	int rc = admit_sctp(spec, err);
 	if (!rc)
@@ -118,11 +116,10 @@ static void extend_endpoint(const struct store *s, const struct md_task *t, stru
 }
 
 /* Only an update waits for an ejected task. A service that stays as it is has others that serve. */
-static char *unreached(const struct store *s, const struct md_service *svc, const struct md_task *t)
+static char *unreached(const struct store *, const struct md_service *svc, const struct md_task *t)
 {
 	const struct dp_port_state *p = task_ejected(t);
 	int update = svc->update_status ? svc->update_status->state : MD_UPDATE_NONE;
-	(void)s;
 	if (!p || update == MD_UPDATE_NONE || update == MD_UPDATE_COMPLETED || update == MD_UPDATE_ROLLBACK_COMPLETED)
 		return NULL;
 	return xasprintf("it %s at port %u", dp_port_fault_text(p->fault), p->port);

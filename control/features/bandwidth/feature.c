@@ -9,11 +9,9 @@
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
 
-static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
+static int admit_service(const struct admission *, const struct md_service_spec *spec, const struct md_service *,
                          struct mesh_err *err)
 {
-	(void)a;
-	(void)old;
 	if (!md_has_bandwidth(&spec->labels))
 		return 0;
 	LIST_EACH(&spec->task.networks, const struct md_network_config, on)

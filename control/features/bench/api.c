@@ -120,11 +120,10 @@ static void succeed(struct run *run)
 
 static void call(struct end *e, const struct end *peer);
 
-static void on_record(void *arg, const char *node, const char *p, size_t n)
+static void on_record(void *arg, const char *, const char *p, size_t n)
 {
 	struct end *e = arg;
 	struct run *run = e->run;
-	(void)node;
 
 	sch_clear(&bench_report_schema, &e->report);
 	if (bench_report_decode(p, n, &e->report))
@@ -137,10 +136,9 @@ static void on_record(void *arg, const char *node, const char *p, size_t n)
 		succeed(run);
 }
 
-static void on_node_end(void *arg, const char *node, int code, const struct mesh_err *err)
+static void on_node_end(void *arg, const char *, int code, const struct mesh_err *err)
 {
 	struct end *e = arg;
-	(void)node;
 
 	if (code == MESH_E_TIMEOUT)
 		mesh_fail(&e->failure, code,

@@ -96,12 +96,9 @@ static void new_task(struct feature_ctx *c, const struct md_service *svc, const 
 }
 
 /* The proxies may call a service that has a policy, because they apply that policy to their clients. */
-static void extend_service(const struct store *s, const struct md_service *svc, const struct md_network *net,
-                           const struct md_labels *labels, struct dp_service *o)
+static void extend_service(const struct store *, const struct md_service *svc, const struct md_network *net,
+                           const struct md_labels *, struct dp_service *o)
 {
-	(void)s;
-	(void)labels;
-
 	if (!net->spec.ingress || !md_is_proxied(&svc->spec.labels))
 		return;
 	if (o->policy || md_network_closed(&net->spec))
@@ -150,9 +147,8 @@ static uint32_t proxied_port(const struct store *s, const struct md_service *svc
 	return md_has_names(&svc->spec.labels) ? route_service_port(s, svc) : 0;
 }
 
-static void prom(const struct store *s, int64_t now, struct buf *out)
+static void prom(const struct store *s, int64_t, struct buf *out)
 {
-	(void)now;
 	static const char expiry[] = "mesh_http_certificate_expiry_timestamp_seconds";
 	static const char failing[] = "mesh_http_certificate_failing";
 

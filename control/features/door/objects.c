@@ -169,9 +169,8 @@ static bool fill_cert(const struct store *s, const struct world_ref *ref, void *
 	return true;
 }
 
-static void name_settings(const struct world_ref *ref, bool del, void *change)
+static void name_settings(const struct world_ref *, bool del, void *change)
 {
-	(void)ref;
 	*(struct door_change *)change = (struct door_change){ .kind = DOOR_SETTINGS, .del = del };
 }
 
@@ -189,10 +188,9 @@ static void put_webhooks(const struct store *s, struct str_map *out)
 	}
 }
 
-static bool fill_settings(const struct store *s, const struct world_ref *ref, void *change)
+static bool fill_settings(const struct store *s, const struct world_ref *, void *change)
 {
 	struct door_change *c = change;
-	(void)ref;
 
 	c->settings = XNEW(struct door_settings);
 	const struct md_acme_account *account = certs_account(s);

@@ -125,9 +125,8 @@ static void posts(struct runner *r, struct posts *out)
 		webhook_next(r->env->store, f, out);
 }
 
-static bool posted(struct runner *r, struct store_tx *tx, const struct post *p, const char *error, bool last)
+static bool posted(struct runner *, struct store_tx *tx, const struct post *p, const char *error, bool last)
 {
-	(void)r;
 	webhook_posted(tx, p, error, last);
 	return true;
 }

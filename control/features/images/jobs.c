@@ -156,10 +156,9 @@ static void ask_all(struct runner *r)
 		findings_fini(&s->alone); /* the next service plans a question */
 }
 
-static void pass(struct runner *r, struct store_tx *tx)
+static void pass(struct runner *r, struct store_tx *)
 {
 	struct spares *s = r->data;
-	(void)tx;
 	if (!s->due)
 		wait_for(r, 3 * SOON_MS); /* nodes connect to a new leader first */
 	else if (s->ask && s->ask->ended)

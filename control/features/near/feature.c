@@ -23,10 +23,9 @@ static bool has_virtual_ip(const struct store *s, const struct md_service_spec *
 	return false;
 }
 
-static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
+static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *,
                          struct mesh_err *err)
 {
-	(void)old;
 	if (!smap_get(&spec->labels, MD_LABEL_NEAR))
 		return 0;
 	if (!has_virtual_ip(a->store, spec))
@@ -45,10 +44,9 @@ static void mark(struct disp *d, const struct store_event *ev)
 		disp_mark_stored(d, 'N', STORE_NODE, NULL);
 }
 
-static void extend_service(const struct store *s, const struct md_service *svc, const struct md_network *net,
+static void extend_service(const struct store *, const struct md_service *, const struct md_network *net,
                            const struct md_labels *labels, struct dp_service *o)
 {
-	(void)s, (void)svc;
 	if (labels && !net->spec.ingress)
 		strs_add_all(&o->near, &labels->near);
 }

@@ -215,10 +215,9 @@ static void posts(struct runner *r, struct posts *out)
 		runner_due(r, w->alive_at);
 }
 
-static bool posted(struct runner *r, struct store_tx *tx, const struct post *p, const char *error, bool last)
+static bool posted(struct runner *r, struct store_tx *, const struct post *p, const char *error, bool last)
 {
 	struct watch *w = r->data;
-	(void)tx;
 
 	if (streq(p->id, HOOK_NOTICES)) {
 		queue_posted(&w->status, error, last);

@@ -104,9 +104,8 @@ static int admit_service(const struct admission *a, const struct md_service_spec
 	return rc;
 }
 
-static int admit_network(const struct store *s, const struct md_network_spec *spec, struct mesh_err *err)
+static int admit_network(const struct store *, const struct md_network_spec *spec, struct mesh_err *err)
 {
-	(void)s;
 	const char *by_default = smap_get(&spec->driver.options, MD_NETWORK_DEFAULT);
 	if (by_default && !streq(by_default, "deny") && !streq(by_default, "allow"))
 		return mesh_fail(err, MESH_E_INVALID,

@@ -104,9 +104,8 @@ static void doubt_machine(struct store_tx *tx, struct md_pool *md, struct md_mac
 }
 
 /* The machines may be serving the swarm from which the backup came, and those on their way may have got data since. */
-static void restored(struct store_tx *tx, const char *self)
+static void restored(struct store_tx *tx, const char *)
 {
-	(void)self;
 	STORE_EACH(store_tx_base(tx), STORE_POOL, struct md_pool, stored) {
 		struct md_pool *md = store_tx_edit(tx, STORE_POOL, stored->meta.id);
 		md->spec.paused = true;
@@ -208,9 +207,8 @@ static void after_step(struct feature_ctx *c)
 	shrink_decide(all);
 }
 
-static void prom(const struct store *s, int64_t now, struct buf *out)
+static void prom(const struct store *s, int64_t, struct buf *out)
 {
-	(void)now;
 	prom_family(out, "mesh_pool_machines", "gauge", "Machines of a pool.");
 	STORE_EACH(s, STORE_POOL, struct md_pool, p) {
 		uint64_t n[MD_MACHINE_STATE_MAX] = { 0 };

@@ -43,11 +43,10 @@ static void finish(struct runner *r, const struct pool_job *job, struct job *j)
 	r->due = 0;
 }
 
-static void pass(struct runner *r, struct store_tx *tx)
+static void pass(struct runner *r, struct store_tx *)
 {
 	struct map *runs = r->data;
 	const struct map *wanted = pools_wanted(r->env->orch);
-	(void)tx;
 	MAP_FOREACH(runs, e) {
 		struct job *j = e->value;
 		if (j->ended && map_has(wanted, e->key))
@@ -61,10 +60,9 @@ static void pass(struct runner *r, struct store_tx *tx)
 			map_put(runs, e->key, start(r, e->value));
 }
 
-static void on_event(struct runner *r, const struct store_event *ev)
+static void on_event(struct runner *, const struct store_event *ev)
 {
 	const struct md_pool *was = ev->old, *is = ev->new;
-	(void)r;
 	if (ev->object != STORE_POOL || !was || !is)
 		return;
 	LIST_EACH(&is->machines, const struct md_machine, m)

@@ -32,9 +32,8 @@ static void prom_task(const struct store *s, const struct md_task *t, struct buf
 	         "node", md_node_name(n), PROM_END);
 }
 
-static void prom(const struct store *s, int64_t now, struct buf *out)
+static void prom(const struct store *s, int64_t, struct buf *out)
 {
-	(void)now;
 	prom_family(out, "mesh_service_task_ready", "gauge",
 	            "Does the task of a service with mesh.ready get new clients?");
 	STORE_EACH(s, STORE_TASK, struct md_task, t)

@@ -73,11 +73,8 @@ static void api_reboot(struct req *r)
 		req_change(r, request, reply);
 }
 
-static int cancel(struct req *r, struct store_tx *tx, struct mesh_err *err)
+static int cancel(struct req *, struct store_tx *tx, struct mesh_err *)
 {
-	(void)r;
-	(void)err;
-
 	reboots_clear_failed(tx);
 	reboots_clear_missed(tx);
 	reboots_cancel_waiting(tx, "a user has cancelled it");

@@ -40,9 +40,8 @@ static bool has_failed(const struct md_node *n)
 	return n->reboot && n->reboot->state == MD_REBOOT_FAILED;
 }
 
-static void prom(const struct store *s, int64_t now, struct buf *out)
+static void prom(const struct store *s, int64_t, struct buf *out)
 {
-	(void)now;
 	prom_family(out, "mesh_node_reboot_required", "gauge", "Does the machine have /run/reboot-required?");
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
 		prom_u64(out, "mesh_node_reboot_required", n->description.reboot_required, "node", md_node_name(n),

@@ -85,11 +85,8 @@ static void step(struct feature_ctx *c)
 }
 
 /* Accepts every time zone, because the manager that admitted the release has checked it. */
-static int any_zone(const char *name, struct zone **out, struct mesh_err *err)
+static int any_zone(const char *, struct zone **, struct mesh_err *)
 {
-	(void)name;
-	(void)out;
-	(void)err;
 	return 0;
 }
 

@@ -103,10 +103,9 @@ static int check_rule(const struct store *s, const struct md_service_spec *spec,
 	return other ? check_reached(spec, other, label, range, err) : 0;
 }
 
-int splits_admit(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
+int splits_admit(const struct admission *a, const struct md_service_spec *spec, const struct md_service *,
                  struct mesh_err *err)
 {
-	(void)old;
 	struct md_labels t;
 	int rc = md_labels_parse(&spec->labels, &t, err);
 	if (!rc)

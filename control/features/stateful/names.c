@@ -217,12 +217,9 @@ static bool steers_clients(const struct str_map *labels)
 	return md_ready_command(labels) || smap_get(labels, MD_LABEL_SPLIT) || smap_get(labels, MD_LABEL_HTTP_INTERNAL);
 }
 
-void member_names_extend_service(const struct store *s, const struct md_service *svc, const struct md_network *net,
-                                 const struct md_labels *labels, struct dp_service *o)
+void member_names_extend_service(const struct store *, const struct md_service *svc, const struct md_network *,
+                                 const struct md_labels *, struct dp_service *o)
 {
-	(void)s;
-	(void)net;
-	(void)labels;
 	if (!is_stateful(svc))
 		return;
 

@@ -5,11 +5,9 @@
 #include "control/model/labels/timeout.h"
 #include "control/model/objects/service.h"
 
-static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
+static int admit_service(const struct admission *, const struct md_service_spec *spec, const struct md_service *,
                          struct mesh_err *err)
 {
-	(void)a;
-	(void)old;
 	if (!smap_get(&spec->labels, MD_LABEL_TIMEOUT))
 		return 0;
 

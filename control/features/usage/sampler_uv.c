@@ -35,9 +35,8 @@ static void on_record(void *arg, const char *node, const char *p, size_t n)
 	s->to_record = true;
 }
 
-static void on_node_end(void *arg, const char *node, int code, const struct mesh_err *err)
+static void on_node_end(void *arg, const char *node, int, const struct mesh_err *)
 {
-	(void)code, (void)err;
 	map_del(&((struct sampler *)arg)->open, node);
 }
 

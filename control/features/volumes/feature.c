@@ -86,11 +86,10 @@ static int admit_service(const struct admission *a, const struct md_service_spec
 }
 
 /* A stack's file cannot know of the label, so only the owner's own update removes it. */
-static void before_update(const struct admission *a, enum spec_origin origin, struct md_service *svc,
+static void before_update(const struct admission *, enum spec_origin origin, struct md_service *svc,
                           struct md_service_spec *spec)
 {
 	const char *lacks = smap_get(&svc->spec.labels, FOLDER_LACKS_LABEL);
-	(void)a;
 	if (lacks && origin == SPEC_DEPLOYED)
 		smap_set(&spec->labels, FOLDER_LACKS_LABEL, lacks);
 }
@@ -338,12 +337,8 @@ static void after_services(struct feature_ctx *c)
 	update_due(c);
 }
 
-static void new_task(struct feature_ctx *c, const struct md_service *svc, const struct listened *earlier,
-                     struct md_task *t)
+static void new_task(struct feature_ctx *, const struct md_service *svc, const struct listened *, struct md_task *t)
 {
-	(void)c;
-	(void)earlier;
-
 	strs_add_all(&t->mounted_files, &svc->mounted_files);
 	for (size_t i = 0; i < svc->slot_volumes.n; i++)
 		if (svc->slot_volumes.v[i].slot == t->slot)
@@ -519,9 +514,8 @@ static bool place(struct feature_ctx *c, const struct md_task *t)
 }
 
 /* An armed fence has shown that the node's tunnel is open. */
-static void extend_node(const struct store *s, const struct md_node *n, struct dp_node *o)
+static void extend_node(const struct store *, const struct md_node *n, struct dp_node *o)
 {
-	(void)s;
 	o->answers = n->fence.volumes.n && n->fence.armed;
 }
 

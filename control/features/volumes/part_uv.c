@@ -59,10 +59,9 @@ static const char *works(void *self)
 	return transfers_last_passes_run(p->transfers) ? "the last passes of standbys" : NULL;
 }
 
-static void on_stamped(struct agent *a, void *env)
+static void on_stamped(struct agent *, void *env)
 {
 	const struct part *p = node_part(((const struct node_env *)env)->parts, &volumes_agent);
-	(void)a;
 	inventory_hurry(p ? p->inventory : NULL);
 }
 

@@ -274,9 +274,8 @@ static void add_volumes(void *plan, const struct store_tx *tx, const struct volu
 	volume_plan_add(plan, tx, c);
 }
 
-static void find_folders(void *search, const struct store_tx *tx, const struct volume_claim *c)
+static void find_folders(void *search, const struct store_tx *, const struct volume_claim *c)
 {
-	(void)tx;
 	search_folders(search, c);
 }
 

@@ -270,10 +270,9 @@ static const char *tool_missing(void)
 	               : "it is compressed by bzip2, which is not installed on this node: apt install bzip2";
 }
 
-static void *read_all(void *arg)
+static void *read_all(void *)
 {
 	int status = 0;
-	(void)arg;
 	const char *why = from.compression == COMPRESSION_GZIP   ? gunzip()
 	                  : from.compression == COMPRESSION_ZSTD ? unzstd()
 	                                                         : copy();
@@ -286,10 +285,9 @@ static void *read_all(void *arg)
 	return NULL;
 }
 
-static void *hash_all(void *arg)
+static void *hash_all(void *)
 {
 	const char *p;
-	(void)arg;
 	for (size_t n; (n = slot_wait(TO_HASH, &p)) > 0; slot_done(TO_HASH))
 		sha256_update(&from.sha, n, (const uint8_t *)p);
 	return NULL;

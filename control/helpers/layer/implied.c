@@ -45,10 +45,9 @@ void implied_note(const char *path, bool implied)
 	}
 }
 
-static void write_one(const void *node, VISIT when, int depth)
+static void write_one(const void *node, VISIT when, int)
 {
 	const char *path = *(char *const *)node;
-	(void)depth;
 	if (when == postorder || when == leaf)
 		fwrite(path, strlen(path) + 1, 1, list.out); /* implied_write asks ferror */
 }

@@ -49,7 +49,7 @@ static void touch(const struct proxy *p, struct flow *f)
 	TAILQ_INSERT_TAIL(&by_use, f, link);
 }
 
-static void on_answer(struct proxy *p, struct proxy_watch *w, uint32_t events)
+static void on_answer(struct proxy *p, struct proxy_watch *w, uint32_t)
 {
 	struct flow *f = (struct flow *)w;
 	alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct in6_pktinfo))] = { 0 };
@@ -58,7 +58,6 @@ static void on_answer(struct proxy *p, struct proxy_watch *w, uint32_t events)
 	struct sockaddr_in program = { 0 };
 	socklen_t len = sizeof(program);
 	ssize_t n = recvfrom(f->fd, payload, sizeof(payload), 0, (struct sockaddr *)&program, &len);
-	(void)events;
 	if (n < 0 || program.sin_port != f->ends.port)
 		return;
 	f->program = program;
@@ -113,7 +112,7 @@ static struct flow *flow_of(const struct proxy *p, const struct ends *ends)
 	return f;
 }
 
-void datagram_receive(struct proxy *p, struct proxy_watch *w, uint32_t events)
+void datagram_receive(struct proxy *p, struct proxy_watch *, uint32_t)
 {
 	alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct sockaddr_in6))];
 	struct sockaddr_in6 client, dialled;
@@ -121,7 +120,6 @@ void datagram_receive(struct proxy *p, struct proxy_watch *w, uint32_t events)
 	struct msghdr m = { &client, sizeof(client), &part, 1, control, sizeof(control) };
 	ssize_t n = recvmsg(PROXY_FD_UDP, &m, 0);
 	const struct cmsghdr *c = n < 0 ? NULL : CMSG_FIRSTHDR(&m);
-	(void)w, (void)events;
 	if (!c || c->cmsg_level != IPPROTO_IPV6 || c->cmsg_type != IPV6_ORIGDSTADDR)
 		return;
 	memcpy(&dialled, CMSG_DATA(c), sizeof(dialled));

@@ -16,9 +16,8 @@
 #define EVENTS_MAX 64
 #define SWEEP_MS 10000
 
-static void on_task_ended(struct proxy *p, struct proxy_watch *w, uint32_t events)
+static void on_task_ended(struct proxy *, struct proxy_watch *, uint32_t)
 {
-	(void)p, (void)w, (void)events;
 	_exit(0);
 }
 

@@ -137,9 +137,8 @@ static void begin(const struct proxy *p, int client)
 	}
 }
 
-void stream_accept(struct proxy *p, struct proxy_watch *w, uint32_t events)
+void stream_accept(struct proxy *p, struct proxy_watch *, uint32_t)
 {
-	(void)w, (void)events;
 	if (spare >= 0)
 		close(spare);
 	int client = accept4(PROXY_FD_TCP, NULL, NULL, SOCK_NONBLOCK);

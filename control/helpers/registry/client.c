@@ -149,11 +149,10 @@ static int64_t seconds_until(const char *value)
 	return s < 0 ? 0 : s > year ? year : s;
 }
 
-static size_t on_header(char *line, size_t one, size_t n, void *arg)
+static size_t on_header(char *line, size_t, size_t n, void *arg)
 {
 	static const char ask[] = "www-authenticate:", later[] = "retry-after:";
 	struct attempt *a = arg;
-	(void)one;
 	if (n > 5 && starts_with(line, "HTTP/"))
 		a->client->reached = true;
 	else if (n > sizeof(ask) && !strncasecmp(line, ask, sizeof(ask) - 1))
@@ -270,11 +269,10 @@ struct sink {
 	CURL *request;
 };
 
-static size_t on_body(char *p, size_t one, size_t n, void *arg)
+static size_t on_body(char *p, size_t, size_t n, void *arg)
 {
 	struct sink *s = arg;
 	struct attempt *a;
-	(void)one;
 	if (status_of(s->request) / 100 != 2) {
 		curl_easy_getinfo(s->request, CURLINFO_PRIVATE, &a);
 		attempt_add_refusal(a, p, n);

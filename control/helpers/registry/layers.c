@@ -86,12 +86,11 @@ static void layer_close(struct download *l)
 /* ---- one layer -------------------------------------------------------------------------------- */
 
 /* A server that knows no ranges sends the layer from its beginning: what is here already is skipped. */
-static size_t on_data(char *p, size_t one, size_t n, void *arg)
+static size_t on_data(char *p, size_t, size_t n, void *arg)
 {
 	struct download *l = arg;
 	long status = 0;
 	size_t all = n;
-	(void)one;
 	if (!l->checked) {
 		curl_easy_getinfo(l->running, CURLINFO_RESPONSE_CODE, &status);
 		l->checked = true;

@@ -246,9 +246,8 @@ static int inspect(const char *digest, const char *tag, struct mesh_err *err)
 
 static char too_late[400];
 
-static void on_alarm(int sig)
+static void on_alarm(int)
 {
-	(void)sig;
 	(void)!write(STDERR_FILENO, too_late, strlen(too_late)); /* the exit status tells the failure, too */
 	_exit(1);
 }
@@ -283,10 +282,9 @@ static int push(const char *digest, const char *tag, struct mesh_err *err)
 
 /* ---- login ------------------------------------------------------------------------------------ */
 
-static int login(const char *digest, const char *tag, struct mesh_err *err)
+static int login(const char *, const char *, struct mesh_err *err)
 {
 	struct buf answer = { 0 };
-	(void)digest, (void)tag;
 	int rc = client_get(&client, "", NULL, DOCUMENT_BYTES_MAX, &answer, NULL, err);
 	buf_fini(&answer);
 	if (!rc && client.identity)

@@ -6,9 +6,8 @@
 
 #define TIMEOUT_S 15L
 
-static size_t discard(char *p, size_t size, size_t n, void *arg)
+static size_t discard(char *, size_t size, size_t n, void *)
 {
-	(void)p, (void)arg;
 	return size * n;
 }
 

@@ -37,9 +37,8 @@ static ssize_t whole_archive(const char **piece)
 	return (ssize_t)n;
 }
 
-static bool is_plain(const struct tar_entry *e, char *path)
+static bool is_plain(const struct tar_entry *e, char *)
 {
-	(void)path;
 	bool plain = e && strchr("025", e->type) && !e->sparse && !(e->mode & ~0777u) && !e->caps_len && !e->xattrs_len;
 	archive.strange |= !plain;
 	return plain;

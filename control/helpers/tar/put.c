@@ -61,9 +61,8 @@ bool put_clean(const char *name, char out[PATH_MAX])
 	return true;
 }
 
-static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw)
+static int remove_one(const char *path, const struct stat *, int, struct FTW *)
 {
-	(void)st, (void)type, (void)ftw;
 	return remove(path);
 }
 

@@ -211,11 +211,10 @@ static void on_init_abandoned(void *arg)
 	step_end(s, rc, NULL, &err);
 }
 
-static void on_bootstrapped(void *arg, int code, const char *text, const struct mesh_err *err)
+static void on_bootstrapped(void *arg, int code, const char *, const struct mesh_err *err)
 {
 	struct step *s = arg;
 	struct meshd *m = s->m;
-	(void)text;
 	if (code) {
 		log_error("cannot make the swarm reason=\"%s\"", mesh_err_text(err, code));
 		manager_close(TAKE(m->manager), on_init_abandoned, s);

@@ -133,10 +133,9 @@ static void finish(struct force *f, int code, const struct mesh_err *err)
 
 /* ---- with a majority ---- */
 
-static void on_demoted(void *arg, int code, const char *text, const struct mesh_err *err)
+static void on_demoted(void *arg, int code, const char *, const struct mesh_err *)
 {
 	struct force *f = arg;
-	(void)text, (void)err;
 	f->waits = false;
 	f->demoted = !code;
 	if (f->over)

@@ -48,21 +48,18 @@ static void note_found(struct probed *one)
 	(void)uv_timer_start(&one->all->timer, one->all->timer.timer_cb, 0, 0);
 }
 
-static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
+static void on_open(void *arg, struct net_conn *, const struct net_peer *)
 {
-	(void)c, (void)peer;
 	note_found(arg);
 }
 
-static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
+static void on_frame(void *, struct net_conn *, uint16_t, uint32_t, const uint8_t *, size_t)
 {
-	(void)arg, (void)c, (void)type, (void)stream, (void)p, (void)n;
 }
 
-static void on_close(void *arg, struct net_conn *c, const struct mesh_err *err)
+static void on_close(void *arg, struct net_conn *, const struct mesh_err *err)
 {
 	struct probed *one = arg;
-	(void)c;
 	if (err && err->code == MESH_E_VERSION) /* A manager that is too old still runs the swarm. */
 		note_found(one);
 	one->conn = NULL;

@@ -25,10 +25,9 @@ static void save(struct meshd *m)
 
 /* ---- manager ---- */
 
-static void on_synced(void *arg, int code, const char *text, const struct mesh_err *err)
+static void on_synced(void *arg, int code, const char *, const struct mesh_err *err)
 {
 	struct meshd *m = arg;
-	(void)text;
 	if (!m->manager || m->stopping)
 		return;
 	if (code) {

@@ -95,8 +95,7 @@ int tls_listeners_user_add(void *arg, struct md_cluster *c, const char *name, co
 	return rc;
 }
 
-bool tls_listeners_user_remove(void *arg, struct md_cluster *c, const char *name)
+bool tls_listeners_user_remove(void *, struct md_cluster *c, const char *name)
 {
-	(void)arg;
 	return users_remove(c, name);
 }

@@ -68,9 +68,8 @@ static void sign(struct joining *j, int code, const struct mesh_err *why)
 	free(j);
 }
 
-static void on_known(void *arg, int code, const char *text, const struct mesh_err *err)
+static void on_known(void *arg, int code, const char *, const struct mesh_err *err)
 {
-	(void)text;
 	sign(arg, code, err);
 }
 

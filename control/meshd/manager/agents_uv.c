@@ -384,10 +384,9 @@ static void on_conn_closed(void *arg, struct net_conn *c, const struct mesh_err 
 		manager_gone(mgr);
 }
 
-static void on_drain(void *arg, struct net_conn *c)
+static void on_drain(void *arg, struct net_conn *)
 {
 	struct agent_session *s = arg;
-	(void)c;
 	if (!s->hello)
 		return;
 	if (s->mgr->disp) {

@@ -77,12 +77,11 @@ struct needs_question {
 	struct asker asker;
 };
 
-static void on_synced(void *arg, int code, const char *text, const struct mesh_err *err)
+static void on_synced(void *arg, int code, const char *, const struct mesh_err *)
 {
 	CLEAN_FREE struct needs_question *q = arg;
 	SCH_LOCAL(wire_needs, needs);
 	struct wire_found found = { .number = q->asker.number, .needs = code ? NULL : &needs };
-	(void)text, (void)err;
 	if (!code)
 		needed_images_tell(manager_store(q->mgr), &needs);
 	manager_send(q->mgr, q->asker.node.s, WIRE_FOUND, &found);

@@ -146,7 +146,7 @@ static void ask_again(struct pending *p)
 	p->again = now(p->f) + TICK_MS;
 }
 
-static void on_own(void *arg, int status, uint64_t index, const struct mesh_err *err)
+static void on_own(void *arg, int status, uint64_t, const struct mesh_err *err)
 {
 	struct pending *p = arg;
 	p->own = false;
@@ -161,7 +161,6 @@ static void on_own(void *arg, int status, uint64_t index, const struct mesh_err 
 	} else if (status || !p->read) {
 		conclude(p, status, err);
 	}
-	(void)index;
 }
 
 static void ask(struct pending *p)

@@ -32,20 +32,18 @@ void tours_close(struct manager *mgr)
 		tour_free(t);
 }
 
-static void on_handed_over(void *arg, int status, uint64_t index, const struct mesh_err *err)
+static void on_handed_over(void *arg, int status, uint64_t, const struct mesh_err *err)
 {
 	struct manager *mgr = arg;
-	(void)index;
 	mgr->hands_over = false;
 	if (status && status != MESH_E_CLOSED && manager_leads(mgr))
 		log_warn("no other manager takes over from this one reason=\"%s\"", mesh_err_text(err, status));
 }
 
 /* A tour that is late counts like one that is back. */
-static void on_end(struct rpc_request *r, const struct mesh_err *why)
+static void on_end(struct rpc_request *r, const struct mesh_err *)
 {
 	struct manager *mgr = ((struct tour *)r)->mgr;
-	(void)why;
 	tour_free((struct tour *)r);
 	if (!mgr->tours.v.len)
 		raft_node_transfer(mgr->raft, 0, on_handed_over, mgr);

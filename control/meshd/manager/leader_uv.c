@@ -90,10 +90,9 @@ static void flush(struct manager *mgr)
 	turn_end(&piece);
 }
 
-static void on_committed(void *arg, int status, uint64_t index, const struct mesh_err *err)
+static void on_committed(void *arg, int status, uint64_t, const struct mesh_err *err)
 {
 	struct manager *mgr = arg;
-	(void)index;
 	mgr->in_flight = false;
 	if (!mgr->disp)
 		return;

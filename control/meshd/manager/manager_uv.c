@@ -135,9 +135,8 @@ static void on_store(void *arg, const struct store_event *ev)
 		api_on_node_down(mgr->m->api, mgr->store, is);
 }
 
-static void on_fatal(void *arg, const struct mesh_err *err)
+static void on_fatal(void *, const struct mesh_err *err)
 {
-	(void)arg;
 	log_error("the manager's log failed; stopping, nothing acknowledged is lost reason=\"%s\"",
 	          mesh_err_text(err, -EIO));
 	_exit(1);
@@ -219,10 +218,9 @@ struct commit {
 	void *arg;
 };
 
-static void on_committed(void *arg, int status, uint64_t index, const struct mesh_err *err)
+static void on_committed(void *arg, int status, uint64_t, const struct mesh_err *err)
 {
 	CLEAN_FREE struct commit *c = arg;
-	(void)index;
 	c->done(c->arg, status, NULL, err);
 }
 
@@ -248,9 +246,8 @@ void manager_commit(struct manager *mgr, struct store_tx *tx, api_done done, voi
 	buf_fini(&cmd);
 }
 
-static void ignore_done(void *arg, int code, const char *text, const struct mesh_err *err)
+static void ignore_done(void *, int, const char *, const struct mesh_err *)
 {
-	(void)arg, (void)code, (void)text, (void)err;
 }
 
 void manager_commit_only(struct manager *mgr, struct store_tx *tx)

@@ -60,10 +60,9 @@ static bool connected(void *arg, const char *node)
 	return map_get(&mgr->sessions, node) != NULL;
 }
 
-static void on_changed(void *arg, int status, uint64_t index, const struct mesh_err *err)
+static void on_changed(void *arg, int status, uint64_t, const struct mesh_err *err)
 {
 	struct manager *mgr = arg;
-	(void)index;
 	mgr->member_changes = false;
 	mgr->members_at = status ? turns_now() + RETRY_NS : 0;
 	if (status && status != MESH_E_NO_LEADER && status != MESH_E_CLOSED)

@@ -80,19 +80,17 @@ static void set_answers(struct peer *p, bool answers)
 
 /* ---- the connection ---- */
 
-static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
+static void on_open(void *arg, struct net_conn *c, const struct net_peer *)
 {
 	struct peer *p = arg;
-	(void)peer;
 	peers_say_hello(p->all->mgr, c);
 }
 
-static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *bytes, size_t n)
+static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t, const uint8_t *bytes, size_t n)
 {
 	struct peer *p = arg;
 	const struct schema *s = type == NET_PEER && n ? peer_schema(bytes[0]) : NULL;
 	struct mesh_err err = { 0 };
-	(void)stream;
 	if (!s || p->all->closing)
 		return; /* a kind that a later version added */
 	void *msg = sch_new(s);
@@ -119,9 +117,8 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 	sch_free(s, msg);
 }
 
-static void on_drain(void *arg, struct net_conn *c)
+static void on_drain(void *arg, struct net_conn *)
 {
-	(void)c;
 	((struct peer *)arg)->full = false;
 }
 
@@ -132,12 +129,11 @@ static void look_now(struct peers *ps)
 	(void)uv_timer_start(&ps->timer, on_tick, 0, TICK_MS);
 }
 
-static void on_close(void *arg, struct net_conn *c, const struct mesh_err *err)
+static void on_close(void *arg, struct net_conn *, const struct mesh_err *err)
 {
 	struct peer *p = arg;
 	struct peers *ps = p->all;
 	uint64_t wait = (uint64_t)TICK_MS << (p->failed < 4 ? p->failed : 4);
-	(void)c;
 	if (p->answers && !ps->closing && !p->unwanted)
 		log_warn("lost another manager node=%s addr=%s reason=\"%s\"", p->node.s, p->addr,
 		         mesh_err_text(err, MESH_E_CLOSED));

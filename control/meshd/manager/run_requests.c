@@ -29,10 +29,9 @@ static void answer(struct run_request *q, int code, const char *text)
 
 static void try_it(struct run_request *q);
 
-static void on_committed(void *arg, int code, const char *text, const struct mesh_err *err)
+static void on_committed(void *arg, int code, const char *, const struct mesh_err *err)
 {
 	struct run_request *q = arg;
-	(void)text;
 	if (code == MESH_E_OUT_OF_SEQUENCE && q->tries < TRIES) {
 		try_it(q);
 		return;

@@ -64,12 +64,11 @@ void discover_follow(struct meshd *m, const struct dp_delta *d)
 
 /* ---- asking ---- */
 
-static void on_frame(void *arg, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
+static void on_frame(void *arg, uint16_t type, uint32_t, const uint8_t *p, size_t n)
 {
 	struct discovery *s = arg;
 	struct wire_welcome w = { 0 };
 	struct mesh_err err = { 0 };
-	(void)stream;
 	if (type == NET_DATA && !s->calls && !sch_decode(&wire_welcome_schema, &w, p, n) &&
 	    state_take_managers(&s->m->st, w.managers.v, w.managers.n, false)) {
 		log_info("another node knows other managers node=%s", net_peer_of(s->dial->conn)->node.s);
@@ -80,9 +79,8 @@ static void on_frame(void *arg, uint16_t type, uint32_t stream, const uint8_t *p
 	discover_close(s);
 }
 
-static void on_end(void *arg, enum rpc_dial_state state, const struct mesh_err *err)
+static void on_end(void *arg, enum rpc_dial_state, const struct mesh_err *)
 {
-	(void)state, (void)err;
 	((struct discovery *)arg)->dial = NULL;
 }
 

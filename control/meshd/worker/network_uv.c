@@ -490,9 +490,8 @@ static void stop_dp(struct network *n, bool destroy)
 	snprintf(n->why_not, sizeof(n->why_not), NOT_YET);
 }
 
-static void on_nothing(void *arg, struct dp_report *r)
+static void on_nothing(void *, struct dp_report *r)
 {
-	(void)arg;
 	report_fini(r);
 }
 

@@ -389,10 +389,9 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 	}
 }
 
-static void on_drain(void *arg, struct net_conn *c)
+static void on_drain(void *arg, struct net_conn *)
 {
 	struct session *s = arg;
-	(void)c;
 	if (s->mux)
 		mux_drain(s->mux, NULL);
 }
@@ -415,10 +414,9 @@ static void schedule_retry(struct session *s)
 	uv_timer_start(&s->retry, on_timer, ms, 0);
 }
 
-static void on_conn_closed(void *arg, struct net_conn *c, const struct mesh_err *err)
+static void on_conn_closed(void *arg, struct net_conn *, const struct mesh_err *err)
 {
 	struct session *s = arg;
-	(void)c;
 	if (s->mux)
 		mux_free(TAKE(s->mux), NULL);
 	s->conn = NULL;

@@ -225,11 +225,10 @@ static void look_up_paths(struct agent *a, struct why_task *t)
 		t->interpreter = program_missing_interpreter(im, t->program);
 }
 
-static void on_log_end(void *arg, int code, const struct mesh_err *err)
+static void on_log_end(void *arg, int code, const struct mesh_err *)
 {
 	struct seen *s = arg;
 	(void)code; /* a log that cannot be read says nothing */
-	(void)err;
 	agent_log_close(TAKE(s->log));
 	look_up_paths(s->look->m->agent, &s->facts);
 	release(s->look);
@@ -339,10 +338,9 @@ static void on_drop(void *arg, const struct dp_event *e, const struct mesh_err *
 
 /* ---- the firewall ---- */
 
-static void on_problem(void *arg, int severity, enum finding_code check, const char *text, const char *mend)
+static void on_problem(void *arg, int, enum finding_code check, const char *text, const char *mend)
 {
 	struct why_probe *l = arg;
-	(void)severity;
 	for (size_t i = 0; i < l->tasks.len && check == FOUND_WAY_OUT && l->watches && !l->tasks.data[i]->facts.blocked;
 	     i++) {
 		str_set(&l->tasks.data[i]->facts.blocked, text);

@@ -36,26 +36,22 @@ static int none_of(const char *label, const char *value, const char *allowed, st
 	return mesh_fail(err, MESH_E_INVALID, "label %s: '%s' is none of %s", label, value, allowed);
 }
 
-static int on_strategy(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+static int on_strategy(const char *label, const char *value, struct md_labels *, struct mesh_err *err)
 {
-	(void)t;
 	if (streq(value, "spread") || streq(value, "binpack") || streq(value, "random"))
 		return 0;
 	return none_of(label, value, "spread, binpack, random", err);
 }
 
-static int on_volumes(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+static int on_volumes(const char *label, const char *value, struct md_labels *, struct mesh_err *err)
 {
-	(void)t;
 	if (streq(value, MD_VOLUMES_DISPOSABLE) || streq(value, MD_VOLUMES_SHARED))
 		return 0;
 	return none_of(label, value, MD_VOLUMES_DISPOSABLE ", " MD_VOLUMES_SHARED, err);
 }
 
-static int on_egress(const char *label, const char *value, struct md_labels *out, struct mesh_err *err)
+static int on_egress(const char *, const char *value, struct md_labels *, struct mesh_err *err)
 {
-	(void)label;
-	(void)out;
 	return md_egress_parse(value, &(struct dp_egress){ 0 }, err);
 }
 
@@ -79,17 +75,15 @@ static int on_affinity(const char *label, const char *value, struct md_labels *t
 	return client || streq(value, "none") ? 0 : none_of(label, value, "client, none", err);
 }
 
-static int on_balance(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+static int on_balance(const char *label, const char *value, struct md_labels *, struct mesh_err *err)
 {
-	(void)t;
 	if (streq(value, "round-robin") || streq(value, "least-connections"))
 		return 0;
 	return none_of(label, value, "round-robin, least-connections", err);
 }
 
-static int on_boolean(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+static int on_boolean(const char *label, const char *value, struct md_labels *, struct mesh_err *err)
 {
-	(void)t;
 	return streq(value, "true") || streq(value, "false") ? 0 : none_of(label, value, "true, false", err);
 }
 
@@ -150,9 +144,8 @@ static int on_addresses(const char *label, const char *value, struct md_labels *
 	return each_part(label, value, t, on_address, err);
 }
 
-static int on_ports(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+static int on_ports(const char *, const char *value, struct md_labels *, struct mesh_err *err)
 {
-	(void)label, (void)t;
 	return md_bound_ports_check(value, err);
 }
 
@@ -409,10 +402,9 @@ static int on_idle(const char *label, const char *value, struct md_labels *t, st
 {
 	return span_into(&t->autoscale.idle, NS_PER_SEC, label, value, err);
 }
-static int on_replace(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+static int on_replace(const char *label, const char *value, struct md_labels *, struct mesh_err *err)
 {
 	int64_t ns;
-	(void)t;
 	if (streq(value, "never") || !span_into(&ns, NS_PER_SEC, label, value, NULL))
 		return 0;
 	return mesh_fail(err, MESH_E_INVALID,
@@ -434,16 +426,14 @@ static int on_wake(const char *label, const char *value, struct md_labels *t, st
 	return none_of(label, value, "handshake, syn, lookup", err);
 }
 
-static int on_skip(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+static int on_skip(const char *, const char *value, struct md_labels *, struct mesh_err *err)
 {
-	(void)label, (void)t;
 	return md_skip_validate(value, err);
 }
 
-static int on_name(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+static int on_name(const char *label, const char *value, struct md_labels *, struct mesh_err *err)
 {
 	static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-";
-	(void)t;
 	size_t n = strlen(value);
 	if (n && n <= 63 && strspn(value, letters) == n)
 		return 0;
@@ -452,9 +442,8 @@ static int on_name(const char *label, const char *value, struct md_labels *t, st
 }
 
 /* admission_check_pod says more about them. */
-static int on_after(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+static int on_after(const char *label, const char *value, struct md_labels *, struct mesh_err *err)
 {
-	(void)t;
 	return *value ? 0 : mesh_fail(err, MESH_E_INVALID, "label %s: empty: remove it instead", label);
 }
 
@@ -490,16 +479,14 @@ static int on_near(const char *label, const char *value, struct md_labels *t, st
 	return each_part(label, value, t, on_near_part, err);
 }
 
-static int on_job_timeout(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+static int on_job_timeout(const char *, const char *value, struct md_labels *, struct mesh_err *err)
 {
-	(void)label, (void)t;
 	return md_timeout_parse(value, &(int64_t){ 0 }, err);
 }
 
 /* md_cron_parse, md_http_parse and md_split_rules_parse check their labels together. */
-static int on_group(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+static int on_group(const char *, const char *, struct md_labels *, struct mesh_err *)
 {
-	(void)label, (void)value, (void)t, (void)err;
 	return 0;
 }
 

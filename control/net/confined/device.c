@@ -59,10 +59,9 @@ static int on_verify(struct device *d, const wc_CryptoInfo *info)
 }
 
 /* CRYPTOCB_UNAVAILABLE leaves the operation to the library. */
-static int on_operation(int id, wc_CryptoInfo *info, void *arg)
+static int on_operation(int, wc_CryptoInfo *info, void *arg)
 {
 	struct device *d = arg;
-	(void)id;
 
 	if (info->algo_type == WC_ALGO_TYPE_HASH)
 		return on_hash(d, info);

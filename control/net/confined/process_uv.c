@@ -77,11 +77,10 @@ static bool is_user(void)
  * The library calls this for every certificate of a chain, since it knows no authority. The daemon explains a refusal of
  * a node after the handshake.
  */
-static int on_certificate(int ok, WOLFSSL_X509_STORE_CTX *store)
+static int on_certificate(int, WOLFSSL_X509_STORE_CTX *store)
 {
 	static bool accepted;
 	const struct monitor_setup *setup = store->userCtx;
-	(void)ok;
 
 	if (peer_cert.n)
 		return accepted;
@@ -244,9 +243,8 @@ static void report_peer(const struct device *d)
 
 /* ---- the process ---- */
 
-static void on_relay_end(void *arg, int code)
+static void on_relay_end(void *, int code)
 {
-	(void)arg;
 	exit_disconnected(code);
 }
 

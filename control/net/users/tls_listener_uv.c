@@ -167,9 +167,8 @@ static void on_end(void *arg, const struct mesh_err *err)
 	visit_close(v);
 }
 
-static void on_relay_end(void *arg, int code)
+static void on_relay_end(void *arg, int)
 {
-	(void)code;
 	visit_close(arg);
 }
 

@@ -30,10 +30,9 @@ static void served_close(struct served *p, int rc)
 		uv_close((uv_handle_t *)&p->sock, on_closed);
 }
 
-static void on_alloc(uv_handle_t *h, size_t hint, uv_buf_t *b)
+static void on_alloc(uv_handle_t *, size_t, uv_buf_t *b)
 {
 	static char chunk[PIPE_CHUNK]; /* mux_send copies it */
-	(void)h, (void)hint;
 	*b = uv_buf_init(chunk, sizeof(chunk));
 }
 
@@ -65,9 +64,8 @@ static void on_written(uv_stream_t *s, size_t n, int status)
 		served_close(p, 0);
 }
 
-static void on_shutdown(uv_shutdown_t *req, int status)
+static void on_shutdown(uv_shutdown_t *, int)
 {
-	(void)req, (void)status;
 }
 
 /* n 0: the end of the request's bytes. If a write fails, the socket has ended, and on_read reports it. */

@@ -155,11 +155,10 @@ void ebpf_del_port(struct ebpf *e, uint8_t proto, uint16_t published)
 	table_del(&e->ports, &k);
 }
 
-static void on_port_gone(void *arg, const void *key, const void *value)
+static void on_port_gone(void *arg, const void *key, const void *)
 {
 	struct abi_port_key k;
 
-	(void)value;
 	memcpy(&k, key, sizeof(k));
 	if (!is_bound(&k))
 		(void)publish(arg, place_of(&k), 0);
@@ -273,9 +272,8 @@ void ebpf_del_host_net(struct ebpf *e, const struct ip_addr *net, unsigned prefi
 	table_del(&e->host_nets, &k);
 }
 
-static void on_addr_gone(void *arg, const void *key, const void *value)
+static void on_addr_gone(void *arg, const void *key, const void *)
 {
-	(void)value;
 	forget_addr(arg, key);
 }
 
@@ -353,11 +351,10 @@ void ebpf_del_node(struct ebpf *e, const struct ip_addr *addr)
 	know_node(e, ebpf_addr(addr).w[3], NULL);
 }
 
-static void on_node_gone(void *arg, const void *key, const void *value)
+static void on_node_gone(void *arg, const void *key, const void *)
 {
 	const struct abi_addr *a = key;
 
-	(void)value;
 	know_node(arg, a->w[3], NULL);
 }
 
@@ -403,11 +400,10 @@ static void fill_link(struct ebpf *e)
 		arrays_set_link(e, ifindex, bpf_map_lookup_elem(e->links.fd, &ifindex, &l) ? NULL : &l);
 }
 
-static void on_link_gone(void *arg, const void *key, const void *value)
+static void on_link_gone(void *arg, const void *key, const void *)
 {
 	uint32_t ifindex;
 
-	(void)value;
 	memcpy(&ifindex, key, sizeof(ifindex));
 	arrays_set_link(arg, ifindex, NULL);
 }

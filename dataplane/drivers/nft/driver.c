@@ -130,20 +130,16 @@ static void purge(struct node *node)
 }
 
 /* The host answers ARP for everybody on the task's networks: all it sends is routed here. */
-static int attach_task(struct node *node, const struct dp_task *t, const struct dp_tnet *n, struct mesh_err *err)
+static int attach_task(struct node *, const struct dp_task *, const struct dp_tnet *n, struct mesh_err *)
 {
-	(void)node;
-	(void)t;
-	(void)err;
 	conf("neigh", n->wire.host_name, "proxy_delay", "0");
 	conf("conf", n->wire.host_name, "proxy_arp", "1");
 	conf("conf", n->wire.host_name, "route_localnet", "1");
 	return 0;
 }
 
-static int set_item(struct node *node, const struct item *i, struct mesh_err *err)
+static int set_item(struct node *, const struct item *i, struct mesh_err *err)
 {
-	(void)node;
 	if (i->kind == ITEM_ENDPOINT && !ip_addr_is_v4(&i->endpoint.ip))
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "the nft driver knows IPv4 only");
 	if (i->kind == ITEM_POLICY)
@@ -484,10 +480,9 @@ static void forget(struct node *node)
 }
 
 /* A socket that dialled a former address keeps that as its peer. forget() sees to the task that answers it. */
-static bool detour(struct node *node, const struct dp_task *t, uint32_t vni, const struct sd_sock *s, bool syn)
+static bool detour(struct node *node, const struct dp_task *, uint32_t vni, const struct sd_sock *s, bool syn)
 {
 	struct ct_flow f;
-	(void)t;
 	int rc = ct_find(node->nfnl, &(struct ct_flow){ s->protocol, s->local, s->peer, s->port, s->peer_port }, &f);
 	if (rc == -ENOENT) /* The rules will decide at its next packet. */
 		return (syn || s->protocol == IPPROTO_UDP) && peer_is_former(node, vni, &s->peer);

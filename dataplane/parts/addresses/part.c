@@ -414,11 +414,10 @@ static void on_observe(void *arg, struct dump *l)
 	follow_machine(arg, l);
 }
 
-static void on_before_plan(void *arg, struct pass *pass)
+static void on_before_plan(void *arg, struct pass *)
 {
 	struct addresses_part *self = arg;
 	struct node *node = self->node;
-	(void)pass;
 	self->due |= self->used && (node->desired.all_dirty || node->desired.secret_dirty);
 }
 
@@ -437,10 +436,9 @@ static const char *on_keep(void *arg, bool ruleset)
 	return found ? "unused tables" : NULL;
 }
 
-static void on_poll(void *arg, const struct turn *turn)
+static void on_poll(void *arg, const struct turn *)
 {
 	struct addresses_part *self = arg;
-	(void)turn;
 	if (self->holder && take_news(self))
 		node_report_host(self->node);
 }

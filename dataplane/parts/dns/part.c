@@ -258,26 +258,23 @@ static void on_lookup(void *arg, const service_id *service)
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *, struct mesh_err *err)
 {
 	struct dns_part *self = arg;
 	const char *shim = self->node->config.shim;
 	const struct dns_server_config config = { "/etc/resolv.conf", on_lookup, self->node,
 		                                  self->node->config.run_dir };
-	(void)others;
 	int rc = shim ? confined_use(CONFINED_SHIM, shim, err) : 0;
 	return rc ? rc : dns_server_start(&config, &self->server, err);
 }
 
-static void before_plan(void *arg, struct pass *pass)
+static void before_plan(void *arg, struct pass *)
 {
-	(void)pass;
 	dns_apply_rules(arg);
 }
 
-static void on_apply(void *arg, struct pass *pass)
+static void on_apply(void *arg, struct pass *)
 {
-	(void)pass;
 	dns_apply_names(arg);
 }
 

@@ -284,10 +284,9 @@ static bool tables_stand(struct egress_part *self)
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *others, struct mesh_err *)
 {
 	struct egress_part *self = arg;
-	(void)err;
 	self->addresses = others->addresses;
 	return 0;
 }

@@ -193,10 +193,9 @@ static void follow(struct fastpath_part *self, const struct plan_ops *coming)
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *, struct mesh_err *err)
 {
 	struct fastpath_part *self = arg;
-	(void)others;
 
 	self->compiler.ifindex = if_nametoindex;
 	self->inherited = self->node->driver->routes && if_nametoindex(self->node->wire.fast_name);
@@ -247,10 +246,9 @@ static void before_tables(void *arg, struct pass *pass)
 }
 
 /* Without nft_stands, the driver's tables may translate other addresses than node->have says. */
-static void after_tables(void *arg, struct pass *pass)
+static void after_tables(void *arg, struct pass *)
 {
 	struct fastpath_part *self = arg;
-	(void)pass;
 	if (self->node->nft_stands)
 		follow(self, NULL);
 	else if (self->level == FAST_ON)
@@ -289,11 +287,10 @@ static void describe(const struct fastpath_part *self)
 		node_report_host(node);
 }
 
-static void after_reports(void *arg, struct pass *pass)
+static void after_reports(void *arg, struct pass *)
 {
 	struct fastpath_part *self = arg;
 	struct mesh_err err = { 0 };
-	(void)pass;
 	if (!self->rtnl)
 		return;
 

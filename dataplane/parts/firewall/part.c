@@ -354,11 +354,10 @@ static int unwire(struct node *node, struct mesh_err *err)
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *, struct mesh_err *err)
 {
 	struct firewall_part *self = arg;
 	struct node *node = self->node;
-	(void)others;
 
 	self->monitor = nfnl_monitor_open();
 	if (self->monitor < 0 || node_watch_fd(node, self->monitor))
@@ -367,17 +366,15 @@ static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
 }
 
 /* For a listener, the kernel would write a message for each of the nft driver's many elements. */
-static void before_plan(void *arg, struct pass *pass)
+static void before_plan(void *arg, struct pass *)
 {
 	struct firewall_part *self = arg;
-	(void)pass;
 	if (self->node->driver->commit)
 		nfnl_monitor_pause(self->monitor, true);
 }
 
-static void on_observe(void *arg, struct dump *l)
+static void on_observe(void *arg, struct dump *)
 {
-	(void)l;
 	rewire(arg);
 }
 

@@ -37,7 +37,7 @@ static void keep_forwarding(struct node *node)
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *, struct mesh_err *err)
 {
 	struct node *node = arg;
 	const struct forwarding_config c = { .mark = node->mark,
@@ -46,7 +46,6 @@ static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
 		                             .mode = node->config.forwarding,
 		                             .k = node->wire.k,
 		                             .nfnl = node->nfnl };
-	(void)others;
 
 	node->wire.enable_forwarding = forwarding_enable;
 	return forwarding_open(&c, &node->wire.forwarding, err);

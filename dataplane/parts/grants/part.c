@@ -150,10 +150,9 @@ static bool follow_services(struct grants_part *self)
 }
 
 /* Nobody has noted the uses of an address before its rule, so it counts as just given. */
-static void take_asked(void *table, const char *name, const struct ip_addr *addr, uint32_t at_s)
+static void take_asked(void *table, const char *name, const struct ip_addr *addr, uint32_t)
 {
 	uint32_t now = now_s();
-	(void)at_s;
 	grants_answer(table, name, addr, now, now);
 }
 
@@ -242,10 +241,9 @@ static void look(struct grants_part *self, struct grantee *g, uint32_t now)
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *others, struct mesh_err *)
 {
 	struct grants_part *self = arg;
-	(void)err;
 
 	self->dns = others->dns;
 	self->grantees = HSET(struct grantee, key);
@@ -262,12 +260,11 @@ static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
 }
 
 /* It runs before the tables, so that a name can take the place of a range without a gap. */
-static void on_apply(void *arg, struct pass *pass)
+static void on_apply(void *arg, struct pass *)
 {
 	struct grants_part *self = arg;
 	const struct node *node = self->node;
 	bool first = !self->ready;
-	(void)pass;
 	if (!node->desired.whole || (!first && !node->desired.dirty_nets.count))
 		return;
 

@@ -87,10 +87,9 @@ const char *host_takes(void *arg, uint8_t proto, uint16_t port, const struct str
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *, struct mesh_err *err)
 {
 	struct host_part *self = arg;
-	(void)others;
 	self->watch = (struct host_watch){ sd_open(err), self->node->config.vxlan_port };
 	return self->watch.sd < 0 ? self->watch.sd : 0;
 }
@@ -103,11 +102,10 @@ static void on_observe(void *arg, struct dump *l)
 	host_links(&node->wire, &l->links, &l->addrs, &l->routes, &node->host);
 }
 
-static void on_apply(void *arg, struct pass *pass)
+static void on_apply(void *arg, struct pass *)
 {
 	struct host_part *self = arg;
 	int rc = reserve_apply(&self->reserved, &self->node->published);
-	(void)pass;
 	if (rc)
 		log_debug("cannot reserve published ports error=%s", mesh_code_text(rc));
 }

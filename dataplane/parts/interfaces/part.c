@@ -303,10 +303,8 @@ static bool route_stands(const struct dump *l, const struct wire_iface *i)
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *, struct mesh_err *)
 {
-	(void)others;
-	(void)err;
 	return read_reserved(arg);
 }
 

@@ -30,12 +30,10 @@ static bool raise_link(struct node *node, const struct kern_link *l)
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *, struct mesh_err *)
 {
 	struct links_part *self = arg;
 	struct node *node = self->node;
-	(void)others;
-	(void)err;
 	kern_keep_in(node->wire.k, &self->set);
 	return 0;
 }

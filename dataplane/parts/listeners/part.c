@@ -313,10 +313,9 @@ static struct dp_task *longest_due(const struct node *node, int64_t now)
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *others, struct mesh_err *)
 {
 	struct listeners_part *self = arg;
-	(void)err;
 	self->sleep = others->sleep;
 	return 0;
 }

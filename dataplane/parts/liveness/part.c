@@ -290,12 +290,10 @@ void liveness_listen(struct liveness_part *self, void (*hear)(void *arg, uint32_
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *, struct mesh_err *)
 {
 	struct liveness_part *self = arg;
 	struct mesh_rng rng;
-	(void)others;
-	(void)err;
 
 	mesh_rng_seed_random(&rng);
 	self->key = mesh_rng_next(&rng);

@@ -136,10 +136,9 @@ void macvlan_detach(struct node *node, struct dp_task *t)
 	drop(node, t, &old);
 }
 
-static bool has_ended(const void *arg, const char *task, const char *network)
+static bool has_ended(const void *arg, const char *task, const char *)
 {
 	const struct node *node = arg;
-	(void)network;
 	for (size_t i = 0; i < node->waiting.len; i++)
 		if (streq(node->waiting.data[i].attach->task.s, task))
 			return false;
@@ -224,10 +223,9 @@ static void on_observe(void *arg, struct dump *l)
 	}
 }
 
-static void on_apply(void *arg, struct pass *pass)
+static void on_apply(void *arg, struct pass *)
 {
 	struct macvlan_part *self = arg;
-	(void)pass;
 	MAP_FOREACH(&self->node->tasks, e)
 		set_detours(self, e->value);
 }

@@ -11,11 +11,10 @@ struct nat_part {
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *, struct mesh_err *err)
 {
 	struct nat_part *self = arg;
 	struct node *node = self->node;
-	(void)others;
 	self->nat =
 		nat_new(&(struct nat_config){ &node->wire, node->config.run_dir, node->config.vxlan_port, node->epfd });
 	return nat_own_name(self->nat, node->config.data_path_addr, err);

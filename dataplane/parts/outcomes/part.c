@@ -156,12 +156,11 @@ void outcomes_copy_recent(struct outcomes_part *self, struct dp_recent_calls *ou
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *others, struct mesh_err *)
 {
 	struct outcomes_part *self = arg;
 	const char *cgroup = self->node->config.cgroup;
 	struct mesh_err why = { 0 };
-	(void)err;
 
 	self->dns = others->dns;
 	self->grants = others->grants;
@@ -181,9 +180,8 @@ static void on_poll(void *arg, const struct turn *turn)
 		outcomes_take(arg);
 }
 
-static void on_report(void *arg, struct dp_stats *out)
+static void on_report(void *arg, struct dp_stats *)
 {
-	(void)out;
 	outcomes_take(arg);
 }
 

@@ -140,21 +140,19 @@ static bool table_stands(struct outside_part *self)
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *, struct mesh_err *err)
 {
 	struct outside_part *self = arg;
 	struct node *node = self->node;
-	(void)others;
 	int rc = nft_open(node->mark, &self->nft, err);
 	if (rc || !node->driver->commit)
 		return rc;
 	return nft_remove(self->nft, err); /* such a driver masquerades in its own tables */
 }
 
-static void on_observe(void *arg, struct dump *l)
+static void on_observe(void *arg, struct dump *)
 {
 	struct outside_part *self = arg;
-	(void)l;
 	if (!self->has_proxies)
 		return;
 	self->proxies_stand = false; /* a link that was down has lost its neighbour proxies */

@@ -156,12 +156,10 @@ static int prepare(pid_t pid, const struct ip_addrs *wanted, struct mesh_err *er
 /* ---- the part ------------------------------------------------------------------------------------- */
 
 /* Without the entries, the first pass would give the packets of open connections to tasks. */
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *, struct mesh_err *)
 {
 	struct proxied_part *self = arg;
 	CLEAN_BUF struct buf file = { 0 };
-	(void)others;
-	(void)err;
 	self->path = xasprintf("%s/proxied", self->node->config.run_dir);
 	CLEAN_FREE char *text = fs_read(self->path, FILE_MAX, &file, NULL) ? NULL : buf_take_str(&file);
 	for (char *rest = text, *line; (line = strsep(&rest, "\n"));)

@@ -168,10 +168,9 @@ static void save(struct refusals_part *self)
 
 /* ---- the part ---- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *others, struct mesh_err *)
 {
 	struct refusals_part *self = arg;
-	(void)err;
 
 	self->dns = others->dns;
 	self->outcomes = others->outcomes;

@@ -125,12 +125,11 @@ static void name_nodes(struct shortcut_part *self)
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *others, struct mesh_err *)
 {
 	struct shortcut_part *self = arg;
 	struct node *node = self->node;
 	const char *why = start(self);
-	(void)err;
 
 	if (why) {
 		snprintf(node->host.bulk_tcp, sizeof(node->host.bulk_tcp), "tunnel to all nodes: %s", why);

@@ -324,10 +324,9 @@ bool sleep_takes(const struct sleep_part *self, const struct dp_task *t)
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *others, struct mesh_err *)
 {
 	struct sleep_part *self = arg;
-	(void)err;
 	self->trace = others->trace;
 	return 0;
 }
@@ -340,12 +339,11 @@ static void on_before_tables(void *arg, struct pass *pass)
 			open_device(self);
 }
 
-static void on_after_reports(void *arg, struct pass *pass)
+static void on_after_reports(void *arg, struct pass *)
 {
 	struct sleep_part *self = arg;
 	struct node *node = self->node;
 	struct hold_ops ops = { 0 };
-	(void)pass;
 	if (!self->at)
 		return;
 

@@ -113,10 +113,9 @@ static void mark_network(struct stuck_part *self, uint32_t vni)
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *others, struct mesh_err *)
 {
 	struct stuck_part *self = arg;
-	(void)err;
 	self->grants = others->grants;
 	return 0;
 }
@@ -147,12 +146,11 @@ static int64_t on_due(void *arg)
 	return self->marked ? MAX(MAX(self->node->walk_at, self->not_before), 1) : 0;
 }
 
-static void on_poll(void *arg, const struct turn *turn)
+static void on_poll(void *arg, const struct turn *)
 {
 	struct stuck_part *self = arg;
 	struct node *node = self->node;
 	int64_t began = clock_mono_ns();
-	(void)turn;
 	if (!self->marked || began < self->not_before)
 		return;
 

@@ -133,10 +133,9 @@ static void claim_all(struct node *node)
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *, struct mesh_err *err)
 {
 	struct node *node = arg;
-	(void)others;
 	int rc = local_parse(node->config.local_subnet, &node->local, err);
 	return rc ? rc : choose(node);
 }

@@ -418,10 +418,9 @@ void trace_unwatch(struct trace_part *self, unsigned watcher)
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *others, struct mesh_err *)
 {
 	struct trace_part *self = arg;
-	(void)err;
 	self->egress = others->egress;
 	self->dns = others->dns;
 	return 0;

@@ -110,11 +110,10 @@ static void repair_vxlan(struct node *node, const struct dump *l)
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *, struct mesh_err *err)
 {
 	struct tunnel_part *self = arg;
 	struct node *node = self->node;
-	(void)others;
 
 	self->link_mtu = node->underlay_mtu;
 	int rc = wire_node(&node->wire, node->config.vxlan_port, mtu_of_device(node), err);
@@ -138,10 +137,9 @@ static void on_observe(void *arg, struct dump *l)
 	follow_mtu(self);
 }
 
-static void on_apply(void *arg, struct pass *pass)
+static void on_apply(void *arg, struct pass *)
 {
 	struct tunnel_part *self = arg;
-	(void)pass;
 	if (self->node->desired.all_dirty)
 		follow_mtu(self);
 }

@@ -98,10 +98,9 @@ static void check_self(const struct node *node, struct str_list *problems)
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *, struct mesh_err *err)
 {
 	struct node *node = arg;
-	(void)others;
 	if (node->config.public_addr && ip_addr_parse(node->config.public_addr, &node->public_addr, NULL))
 		node->public_addr = (struct ip_addr){ 0 };
 	return find_underlay(node, err);

@@ -69,10 +69,8 @@ static void start_again(struct wireguard_part *self)
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *, struct mesh_err *)
 {
-	(void)others;
-	(void)err;
 	start(arg);
 	return 0;
 }

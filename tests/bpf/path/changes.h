@@ -16,9 +16,8 @@ static void set_states(enum dp_backend_state s1, enum dp_backend_state s2)
 }
 
 /* No task serves: a connection is refused at once. */
-static void refused(void **state)
+static void refused(void **)
 {
-	(void)state;
 	set_states(DP_DRAINING, DP_STARTING);
 	move_to(nodes[0].cgroup);
 	struct sockaddr_in vip = sin_of("10.0.1.2", 80);
@@ -32,12 +31,11 @@ static void refused(void **state)
 }
 
 /* n1 knows that its task drains, n2 does not yet: n1 passes on what n2 still sends there, clients notice nothing. */
-static void second_chance(void **state)
+static void second_chance(void **)
 {
 	int srv[2] = { server(T1, SOCK_STREAM, 80), server(T2, SOCK_STREAM, 80) };
 	int hits[2] = {};
 
-	(void)state;
 	states[0] = DP_DRAINING;
 	enter(nodes[0].ns);
 	set_all(&nodes[0]);
@@ -50,13 +48,12 @@ static void second_chance(void **state)
 }
 
 /* An unconnected datagram socket asks a service: when its task drains, another one answers. */
-static void socket_leaves_who_drains(void **state)
+static void socket_leaves_who_drains(void **)
 {
 	int srv[2] = { server(T1, SOCK_DGRAM, 80), server(T2, SOCK_DGRAM, 80) }, at[3];
 	struct sockaddr_in vip = sin_of("10.0.1.2", 80);
 	char b[8];
 
-	(void)state;
 	move_to(nodes[0].cgroup);
 	int fd = socket_in(T1, SOCK_DGRAM);
 	move_to(cgroup2());
@@ -124,12 +121,11 @@ static int ask_a_dead_task(void)
  * A task has died and no node knows yet: clients that connect meanwhile get another task as soon as the task's node
  * knows.
  */
-static void crashed_task(void **state)
+static void crashed_task(void **)
 {
 	int srv[2] = { server(T1, SOCK_STREAM, 80), server(T2, SOCK_STREAM, 80) };
 	int hits[2] = {}, why = -1;
 
-	(void)state;
 	while (!hits[0])
 		check_exchange(srv, CLIENT, "172.31.9.12", 8080, "172.31.9.100", hits);
 	close(srv[0]);
@@ -140,7 +136,7 @@ static void crashed_task(void **state)
 }
 
 /* Open connections stay open while a backend drains and the daemon restarts. */
-static void drain_and_restart(void **state)
+static void drain_and_restart(void **)
 {
 	int srv[2] = { server(T1, SOCK_STREAM, 80), server(T2, SOCK_STREAM, 80) };
 	int fd[8], conn[8], which[8];
@@ -148,7 +144,6 @@ static void drain_and_restart(void **state)
 	struct ip_addr t1 = ip_of("10.0.0.11");
 	size_t flows, mine = 0;
 
-	(void)state;
 	for (int i = 0; i < 8; i++) {
 		fd[i] = dial(CLIENT, NULL, 0, i % 2 ? "172.31.9.12" : "172.31.9.11", 8080);
 		assert_true(fd[i] >= 0);

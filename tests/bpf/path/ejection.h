@@ -106,9 +106,8 @@ static void avoid_by_socket(void)
 BOTH_PROTOCOLS(ejected_for_sockets, avoid_by_socket)
 
 /* Without socket hooks a task never reaches itself, so an address at which nobody answers takes the first task's place. */
-static void ejected_for_packets(void **state)
+static void ejected_for_packets(void **)
 {
-	(void)state;
 	listen_in_both();
 	eject(0, 80);
 	assert_int_equal(calls_to_second(T1, "10.0.1.2", 80), CALLS);
@@ -119,12 +118,11 @@ static void ejected_for_packets(void **state)
 	end_ejection();
 }
 
-static void ejection_spares_datagrams(void **state)
+static void ejection_spares_datagrams(void **)
 {
 	struct sockaddr_in to = sin_of("172.31.9.11", 8080);
 	int fds[CALLS], first = server(T1, SOCK_DGRAM, 80), second = server(T2, SOCK_DGRAM, 80);
 
-	(void)state;
 	eject(8080, 0);
 	for (int i = 0; i < CALLS; i++) {
 		fds[i] = socket_in(CLIENT, SOCK_DGRAM);
@@ -150,11 +148,10 @@ static void finish_calls(const struct call calls[CALLS])
 		finish_call(calls[i]);
 }
 
-static void connections_outlast_an_ejection(void **state)
+static void connections_outlast_an_ejection(void **)
 {
 	struct call before[CALLS], during[CALLS];
 
-	(void)state;
 	listen_in_both();
 	open_calls(before);
 	eject(8080, 0);
@@ -174,11 +171,10 @@ static void empty_table(struct node *n, enum abi_table t)
 }
 
 /* A node that has not seen the SYN sends packets to the ejected task, whose node then finds the task that has the connection. */
-static void a_substitute_is_found_without_a_record(void **state)
+static void a_substitute_is_found_without_a_record(void **)
 {
 	struct call calls[CALLS];
 
-	(void)state;
 	listen_in_both();
 	eject(0, 8080);
 	open_calls(calls);
@@ -200,9 +196,8 @@ static void move_for_good(enum ns from, const char *addr, uint16_t port)
 }
 
 /* The next task has the client's session by the time the ejected one returns. */
-static void ejection_moves_affinity(void **state)
+static void ejection_moves_affinity(void **)
 {
-	(void)state;
 	listen_in_both();
 	affinity_s = 600;
 	move_for_good(CLIENT, "172.31.9.11", 8080);

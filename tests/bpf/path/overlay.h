@@ -74,13 +74,12 @@ static void segments_between(void)
 }
 
 /* Many datagrams in one send, which stay one large packet until the receiver. */
-static void overlay_datagrams_at_once(void **state)
+static void overlay_datagrams_at_once(void **)
 {
 	int in = server(T2, SOCK_DGRAM, 80), out = socket_in(T1, SOCK_DGRAM), size = 1000, cut;
 	struct place to = place_of("10.0.1.12", 80);
 	char data[10000], got[2000];
 
-	(void)state;
 	for (size_t i = 0; i < sizeof(data); i++)
 		data[i] = (char)(i / 1000);
 	assert_int_equal(setsockopt(out, SOL_UDP, UDP_SEGMENT, &size, sizeof(size)), 0);

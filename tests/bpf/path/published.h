@@ -8,12 +8,11 @@
 #include "base/os/clock.h"
 #include "tests/bpf/path/traffic.h"
 
-static bool no_flows(void *arg)
+static bool no_flows(void *)
 {
 	struct ip_addr t1 = ip_of("10.0.0.11");
 	size_t flows;
 
-	(void)arg;
 	OK(ebpf_flow_count(nodes[0].e, &t1, &flows));
 	return flows == 0;
 }
@@ -139,12 +138,11 @@ static void dial_from_the_host(void)
 	close(srv[1]);
 }
 
-static void from_a_task(void **state)
+static void from_a_task(void **)
 {
 	int srv[2] = { server(T1, SOCK_STREAM, 80), server(T2, SOCK_STREAM, 80) };
 	int hits[2] = {};
 
-	(void)state;
 	for (int i = 0; i < 40 && !(hits[0] && hits[1]); i++)
 		check_exchange(srv, T1, "172.31.9.11", 8080, "172.31.9.11", hits);
 	assert_true(hits[0] && hits[1]);

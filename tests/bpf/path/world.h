@@ -335,9 +335,8 @@ static void set_offloads(void)
 	}
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	assert_int_equal(unshare(CLONE_NEWNS), 0);
 	assert_int_equal(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
 	ns_fd[HOME] = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
@@ -373,9 +372,8 @@ static void move_to(const char *dir)
 	close(fd);
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	move_to(cgroup2());
 	for (int k = 0; k < 2; k++) {
 		if (nodes[k].e) {

@@ -8,7 +8,7 @@
 	{ name, PROG_##program, device, { __VA_ARGS__ }, TC_ACT_REDIRECT, EVENT(HELD) }
 #define BY_TASK .smac = O1_MAC, .dmac = HOST_MAC, .src = "10.0.1.11", .sport = 5000
 
-static void asleep(void **state)
+static void asleep(void **)
 {
 	static const struct row sleeping[] = {
 		FOR_DAEMON("a SYN", UPLINK, UP0, C(8091), .proto = TCP, .tcp = SYN),
@@ -51,7 +51,6 @@ static void asleep(void **state)
 	struct ebpf_service s = { .key = 81, .vni = INGRESS_VNI, .backends = &b, .wake = DP_WAKE_SYN };
 	struct ebpf_service on_net = { .key = 31, .vni = VNI, .wake = DP_WAKE_SYN };
 
-	(void)state;
 	OK(ebpf_set_service(e, &s, &err));
 	OK(ebpf_set_service(e, &on_net, &err));
 	set_port(8091, 81, false);

@@ -11,11 +11,10 @@ static size_t chunks_in_use(void)
 }
 
 /* After many changes of many sets, all tables and slots are free again. */
-static void nothing_leaks(void **state)
+static void nothing_leaks(void **)
 {
 	size_t before = chunks_in_use();
 
-	(void)state;
 	for (int round = 0; round < 200; round++) {
 		struct ebpf_backend b[40];
 		struct ebpf_service s = { .key = 99, .vni = VNI, .backends = b };
@@ -75,13 +74,12 @@ static int goes_to(int f, uint8_t flags)
 }
 
 /* Flows stay with their task as long as it lives, whatever else changes and however rarely they send. */
-static void flows_keep_their_task(void **state)
+static void flows_keep_their_task(void **)
 {
 	static int owner[FLOWS], n;
 	enum dp_backend_state states[CROWD] = { DP_SERVING, DP_SERVING, DP_SERVING };
 	uint64_t rnd = 42;
 
-	(void)state;
 	for (int i = 3; i < CROWD; i++)
 		states[i] = DP_BACKEND_STATE_MAX;
 	set_crowd(states);

@@ -9,7 +9,7 @@
 
 #define DEAD "10.0.1.98"
 
-static void detour(void **state)
+static void detour(void **)
 {
 	static const struct row before[] = {
 		{ "to the dead", PROG_TASK, H0, { T(DEAD), .proto = TCP, .tcp = SYN }, DROPS(UNKNOWN_DST) },
@@ -58,7 +58,6 @@ static void detour(void **state)
 		                    .peer_port = 200 } };
 	struct ip_addr vips[2] = { ip_of("10.0.1.2"), ip_of(NET6 "10.0.1.2") };
 
-	(void)state;
 	c[1] = c[0];
 	c[1].cookie = 78;
 	c[1].peer = ip_of(NET6 DEAD);

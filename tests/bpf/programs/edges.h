@@ -7,7 +7,7 @@
 
 #define NOWHERE "203.0.113.9"
 
-static void edges(void **state)
+static void edges(void **)
 {
 	static const struct row rows[] = {
 		{ "a task here without an interface",
@@ -78,7 +78,6 @@ static void edges(void **state)
 		  .from = N2 },
 	};
 
-	(void)state;
 	RUN(rows);
 }
 
@@ -95,14 +94,13 @@ static uint16_t probe(const char *client, const char *dst, uint16_t sport, uint1
 }
 
 /* Every datagram renews its flow's time, although not every packet reads the clock. */
-static void datagrams_are_seen(void **state)
+static void datagrams_are_seen(void **)
 {
 	static const struct row r = { "a datagram", PROG_UPLINK, UP0, { C(8081), .proto = UDP }, TC_ACT_REDIRECT };
 	struct abi_flow_key k = { .tport = htons(80), .pport = htons(5000), .proto = UDP };
 	struct abi_flow f;
 	struct timespec now;
 
-	(void)state;
 	inet_pton(AF_INET, "10.0.0.11", &k.task);
 	inet_pton(AF_INET, CLIENT, &k.peer);
 	run_row(&r);
@@ -174,20 +172,18 @@ static void uses_a_port_again(uint8_t proto, enum abi_flow_state taken, uint8_t 
 }
 
 /* A client that connects to a task at several addresses in quick succession is not refused. */
-static void a_port_of_a_closed_connection_is_used_again(void **state)
+static void a_port_of_a_closed_connection_is_used_again(void **)
 {
-	(void)state;
 	uses_a_port_again(TCP, FLOW_CLOSED, SYN, SYN | ACK);
 }
 
 /* Datagram flows have no end. A client with many sockets at several addresses must not run out of ports. */
-static void a_port_where_datagrams_rest_is_used_again(void **state)
+static void a_port_where_datagrams_rest_is_used_again(void **)
 {
-	(void)state;
 	uses_a_port_again(UDP, FLOW_OPEN, 0, 0);
 }
 
-static void no_client_port_is_free(void **state)
+static void no_client_port_is_free(void **)
 {
 	static const struct row rows[] = {
 		{ "from outside", PROG_UPLINK, UP0, { C(8081), .proto = TCP, .tcp = SYN }, DROPS(FLOW_FULL) },
@@ -207,7 +203,6 @@ static void no_client_port_is_free(void **state)
 	};
 	struct ip_addr t1 = ip_of("10.0.0.11");
 
-	(void)state;
 	ebpf_flow_purge(e, &t1);
 	take_ports(CLIENT, CLIENT, N1, 5000);
 	take_ports(CLIENT, CLIENT, N2, 5000);
@@ -231,7 +226,7 @@ static uint16_t run_for_port(const struct row *r)
 }
 
 /* Two IPv6 clients that have one name in the tables (bpf/maps/names6.h) and use one port: each gets its own answers. */
-static void clients_of_one_name(void **state)
+static void clients_of_one_name(void **)
 {
 	static const char *const clients[] = { CLIENT, "172.31.9.12" };
 	static const struct row begin = {
@@ -240,7 +235,6 @@ static void clients_of_one_name(void **state)
 	uint64_t number = e->runtime->names[3];
 	uint16_t seen[2];
 
-	(void)state;
 	set_how(BY_DEVICE);
 	over6 = true;
 	e->runtime->names[3] = 0; /* leaves the last word of an address out of its name */
@@ -292,7 +286,7 @@ static void run_error(const struct icmp_error *x)
 #define OUTER(s, d) .src = s, .dst = d, .proto = ICMP, .icmp = 3
 #define ABOUT(s, sp, d, dp, p) .src = s, .sport = sp, .dst = d, .dport = dp, .proto = p
 
-static void icmp_errors(void **state)
+static void icmp_errors(void **)
 {
 	static const struct row begin[] = {
 		{ "a flow", PROG_UPLINK, UP0, { C(8081), .proto = UDP }, TC_ACT_REDIRECT, EVENT(FLOW_NEW) },
@@ -380,7 +374,6 @@ static void icmp_errors(void **state)
 		  { ABOUT(CLIENT, 5000, "10.0.0.11", 80, UDP) } },
 	};
 
-	(void)state;
 	for (int six = 0; six < 2; six++) {
 		run_rows(begin, ARRAY_SIZE(begin), six);
 		over6 = six;
@@ -392,7 +385,7 @@ static void icmp_errors(void **state)
 }
 
 /* A server's socket that is connected to its client has the address of the default route's interface. */
-static void datagrams_go_to_the_address_that_answered(void **state)
+static void datagrams_go_to_the_address_that_answered(void **)
 {
 #define CLIENT_SENDS(name, to, mac)                                                                                    \
 	{                                                                                                              \
@@ -434,7 +427,6 @@ static void datagrams_go_to_the_address_that_answered(void **state)
 	};
 #undef CLIENT_SENDS
 
-	(void)state;
 	for (int six = 0; six < 2; six++) {
 		run_rows(begin, ARRAY_SIZE(begin), six);
 		over6 = six;
@@ -457,9 +449,8 @@ static bool looks_unfinished(const struct pk *p)
 }
 
 /* One packet in 65536 has a finished checksum that equals the sum of its pseudo header. */
-static void a_finished_sum_that_looks_unfinished(void **state)
+static void a_finished_sum_that_looks_unfinished(void **)
 {
-	(void)state;
 	for (int i = 0; i < 4; i++) {
 		uint8_t proto = i & 1 ? UDP : TCP;
 		struct row r = { "its ports count too",
@@ -476,7 +467,7 @@ static void a_finished_sum_that_looks_unfinished(void **state)
 }
 
 /* Frames that are cut to n bytes, or have one wrong byte. */
-static void broken(void **state)
+static void broken(void **)
 {
 	static const struct {
 		struct row row;
@@ -526,7 +517,6 @@ static void broken(void **state)
 		  0x45 },
 	};
 
-	(void)state;
 	attach(H2, 4098, "10.0.2.13", 8, true); /* a network without IPv6 */
 	FOR_EACH_WAY
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {

@@ -179,9 +179,8 @@ static void encrypted_network(void)
 	set_how(BY_XDP); /* as other tests leave it */
 }
 
-static void encrypted(void **state)
+static void encrypted(void **)
 {
-	(void)state;
 	encrypted_network();
 	print_message(" IPv6\n");
 	over6 = true;

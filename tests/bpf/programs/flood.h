@@ -44,7 +44,7 @@ static void flood(uint16_t port)
 	}
 }
 
-static void syn_flood(void **state)
+static void syn_flood(void **)
 {
 	static const struct row open[] = {
 		{ "SYN", PROG_UPLINK, UP0, { C(8081), .proto = TCP, .tcp = SYN }, TC_ACT_REDIRECT, EVENT(FLOW_NEW) },
@@ -65,7 +65,6 @@ static void syn_flood(void **state)
 	enum dp_backend_state states[CROWD] = { DP_SERVING, DP_SERVING, DP_SERVING, DP_SERVING };
 	int owner[100];
 
-	(void)state;
 	RUN(open);
 	/*
 	 * At the ingress: connections that began during a change of the set stay with their task only through its

@@ -7,7 +7,7 @@
 
 #include "tests/bpf/programs/task.h"
 
-static void fragments(void **state)
+static void fragments(void **)
 {
 	static const struct row rows[] = {
 		{ "to a task here: first",
@@ -200,7 +200,6 @@ static void fragments(void **state)
 		  .out = { .dmac = T1_MAC, .src = N1, .dst = "10.0.0.11", .frag = 1, .proto = UDP } },
 	};
 
-	(void)state;
 	RUN_OVER_BOTH(rows);
 }
 
@@ -243,11 +242,10 @@ static void check_told(const struct pk *p, bool left_to_device)
 	}
 }
 
-static void told_by_any_device(void **state)
+static void told_by_any_device(void **)
 {
 	struct pk p = { C(8082), .tcp = ACK, .frag = 0x4000 };
 
-	(void)state;
 	set_how(BY_OWN_HEADERS);
 	ebpf_set_tunnel_mtu(e, 59);
 	for (int i = 0; i < 8; i++) {
@@ -258,7 +256,7 @@ static void told_by_any_device(void **state)
 	ebpf_set_tunnel_mtu(e, 0);
 }
 
-static void too_big(void **state)
+static void too_big(void **)
 {
 	static const struct row fits[] = {
 		{ "fits",
@@ -295,7 +293,6 @@ static void too_big(void **state)
 		  .out = { .dmac = T1_MAC, .src = CLIENT, .dst = "10.0.0.11", .frag = 1, .ttl = 63, .proto = UDP } },
 	};
 
-	(void)state;
 	ebpf_set_tunnel_mtu(e, 60);
 	RUN(fits);
 	ebpf_set_tunnel_mtu(e, 59);

@@ -36,9 +36,8 @@ static void age_flows(enum abi_table t, int seconds)
 	assert_int_equal(map_each(a.fd, sizeof(struct abi_flow_key), sizeof(struct abi_flow), age_flow, &a), 0);
 }
 
-static void a_single_exchange_ends_before_a_session(void **state)
+static void a_single_exchange_ends_before_a_session(void **)
 {
-	(void)state;
 	sweep_after(1000);
 	uint64_t evicted = table_stats("udp_flows").evicted;
 
@@ -60,7 +59,7 @@ static void a_single_exchange_ends_before_a_session(void **state)
 	assert_int_equal(table_stats("udp_flows").evicted, evicted);
 }
 
-static void answers_alone_keep_both_entries_of_a_flow_to_a_service(void **state)
+static void answers_alone_keep_both_entries_of_a_flow_to_a_service(void **)
 {
 	static const struct row back = { "back",
 		                         PROG_VXLAN,
@@ -71,7 +70,6 @@ static void answers_alone_keep_both_entries_of_a_flow_to_a_service(void **state)
 		                         .from = N2,
 		                         .out = { .dmac = O1_MAC, VIP_TO_O1(200, SESSION), .proto = UDP } };
 
-	(void)state;
 	sweep_after(1000);
 	task_calls(SINGLE, UDP, 0);
 	task_calls(SESSION, UDP, 0);
@@ -99,12 +97,11 @@ static void age_hashes(int seconds)
 	munmap(seen, sizeof(*seen));
 }
 
-static void quiet_sessions_keep_their_task_after_scaling_up(void **state)
+static void quiet_sessions_keep_their_task_after_scaling_up(void **)
 {
 	enum dp_backend_state states[CROWD];
 	int at[100], new_flows = 0, ended_flows = 0;
 
-	(void)state;
 	age_hashes(0);
 	begin_crowd(states, 2);
 	for (int f = 0; f < 100; f++)

@@ -38,7 +38,7 @@ static void set_closed(bool closed)
 	set_who("10.0.1.13", NULL, closed ? 51 : 0, false);
 }
 
-static void routers(void **state)
+static void routers(void **)
 {
 	static const struct row without[] = {
 		{ "a next hop here", PROG_TASK, H2, { O3_TO(FAR), .dmac = O1_MAC }, DROPS(NO_ROUTER) },
@@ -121,7 +121,6 @@ static void routers(void **state)
 		  .only = 6 },
 	};
 
-	(void)state;
 	RUN(without);
 	RUN_OVER_BOTH(six);
 	set_router(true);
@@ -133,7 +132,7 @@ static void routers(void **state)
 }
 
 /* The packet of a test run is the copy for the last member. */
-static void multicast(void **state)
+static void multicast(void **)
 {
 	static const struct row rows[] = {
 		{ "to a group",
@@ -176,7 +175,6 @@ static void multicast(void **state)
 	const struct ip_addr members[] = { ip_of("10.0.1.11"), ip_of("10.0.1.12") };
 	struct ebpf_segment s = { VNI, ip_of("10.0.1.255"), .multicast = true, .listeners = members, .n = 2 };
 
-	(void)state;
 	OK(ebpf_set_segment(e, &s, &err));
 	ebpf_tasks_sweep(e);
 	RUN(rows);
@@ -188,7 +186,7 @@ static void multicast(void **state)
 }
 
 /* The task's answers to a client of 8082 would be those of n2's task. */
-static void udp_sent_first(void **state)
+static void udp_sent_first(void **)
 {
 	static const struct row before[] = {
 		{ "from the port",
@@ -205,7 +203,6 @@ static void udp_sent_first(void **state)
 	};
 	struct ip_addr task[2] = { ip_of("10.0.1.11"), ip_of(NET6 "10.0.1.11") };
 
-	(void)state;
 	for (int i = 0; i < 2; i++)
 		OK(ebpf_set_sender(e, &task[i], 80, 8082, &err));
 	ebpf_tasks_sweep(e);

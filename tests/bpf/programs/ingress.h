@@ -4,7 +4,7 @@
 
 #include "tests/bpf/programs/node.h"
 
-static void uplink(void **state)
+static void uplink(void **)
 {
 	static const struct row rows[] = {
 		{ "not ours", PROG_UPLINK, UP0, { C(22), .proto = TCP, .tcp = SYN }, TC_ACT_UNSPEC },
@@ -78,11 +78,10 @@ static void uplink(void **state)
 		{ "host mode is TCP here", PROG_UPLINK, UP0, { C(9090), .proto = UDP }, TC_ACT_UNSPEC },
 	};
 
-	(void)state;
 	RUN_OVER_BOTH(rows);
 }
 
-static void answers(void **state)
+static void answers(void **)
 {
 	static const struct row rows[] = {
 		{ "begin here", PROG_UPLINK, UP0, { C(8081), .proto = TCP, .tcp = SYN }, TC_ACT_REDIRECT },
@@ -161,11 +160,10 @@ static void answers(void **state)
 		  .out = { N1_TO_CLIENT(8081, 5000), .proto = UDP, .ttl = 63 } },
 	};
 
-	(void)state;
 	RUN_OVER_BOTH(rows);
 }
 
-static void loopback(void **state)
+static void loopback(void **)
 {
 	static const struct row rows[] = {
 		{ "the host's own address",
@@ -245,6 +243,5 @@ static void loopback(void **state)
 		           .proto = TCP } },
 	};
 
-	(void)state;
 	RUN_OVER_BOTH(rows);
 }

@@ -82,13 +82,12 @@ static void watch_with_kept_programs(const struct ebpf_config *c, const char *di
 	assert_int_equal(pins("/proc/self/fd", "", false), fds);
 }
 
-static void programs_outlive_the_daemon(void **state)
+static void programs_outlive_the_daemon(void **)
 {
 	CLEAN_FREE char *pin = xasprintf("%s/kept", bpffs);
 	struct ebpf_config c = config_of(pin);
 	CLEAN_FREE char *maps = ebpf_map_dir(&c);
 
-	(void)state;
 	struct loaded first = start_and_end(&c), again = start_and_end(&c);
 	assert_memory_equal(&first, &again, sizeof(first));
 	watch_with_kept_programs(&c, maps);

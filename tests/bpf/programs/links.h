@@ -46,9 +46,8 @@ static void answered_to(const char *client, const char *mac)
 	RUN_OVER_BOTH(rows);
 }
 
-static void answers_follow_rules(void **state)
+static void answers_follow_rules(void **)
 {
-	(void)state;
 	ip_route("ip route add 203.0.113.5 via " CLIENT " table 7 && "
 	         "ip rule add from " N1 " iif lo ipproto udp sport 8081 table 7 && "
 	         "ip route add " OUTSIDE6 "203.0.113.5 via " OUTSIDE6 CLIENT " table 7 && "
@@ -57,16 +56,15 @@ static void answers_follow_rules(void **state)
 	ip_route("ip rule del table 7 && ip -6 rule del table 7");
 }
 
-static void answers_by_the_stack(void **state)
+static void answers_by_the_stack(void **)
 {
-	(void)state;
 	ip_route("ip route add 198.51.100.5 encap ip id 5 dst " N2 " dev up0 && "
 	         "ip route add " OUTSIDE6 "198.51.100.5 encap ip id 5 dst " N2 " dev up0");
 	answered_to("198.51.100.5", LO_MAC);
 	ip_route("ip route del 198.51.100.5 && ip route del " OUTSIDE6 "198.51.100.5");
 }
 
-static void local_prefixes(void **state)
+static void local_prefixes(void **)
 {
 	struct row rows[] = {
 		{ "in the prefix",
@@ -82,7 +80,6 @@ static void local_prefixes(void **state)
 	};
 	struct ip_addr four = ip_of("198.51.100.0"), six = ip_of(OUTSIDE6 "198.51.100.0");
 
-	(void)state;
 	OK(ebpf_set_host_net(e, &four, 25, &err));
 	OK(ebpf_set_host_net(e, &six, 121, &err));
 	RUN_OVER_BOTH(rows);
@@ -95,7 +92,7 @@ static void local_prefixes(void **state)
 }
 
 /* The task is on 10.0.0.0/24 and 10.0.1.0/24. */
-static void clients_in_a_network_of_the_task(void **state)
+static void clients_in_a_network_of_the_task(void **)
 {
 	static const char *const seen[][3] = {
 		{ "10.0.0.200", "254.0.0.1", "100::fe00:1" },
@@ -104,7 +101,6 @@ static void clients_in_a_network_of_the_task(void **state)
 		{ "10.0.2.200", "10.0.2.200", "10.0.2.200" },
 	};
 
-	(void)state;
 	for (size_t i = 0; i < 2 * ARRAY_SIZE(seen); i++) {
 		const char *client = seen[i / 2][0], *as = seen[i / 2][1 + i % 2];
 		const struct row rows[] = {

@@ -30,7 +30,7 @@ static void set_many(uint32_t i, size_t n)
 	OK(ebpf_set_service(e, &s, &err));
 }
 
-static void many_services(void **state)
+static void many_services(void **)
 {
 	static const struct row rows[] = {
 		{ "to a backend beyond 65535",
@@ -47,7 +47,6 @@ static void many_services(void **state)
 	};
 	char pin[96];
 
-	(void)state;
 	for (uint32_t i = 0; i < MANY; i++) {
 		set_many(i, MANY_BACKENDS);
 		set_port((uint16_t)(MANY_PORT + i), 1000 + i, false);
@@ -99,14 +98,13 @@ static bool hears_node(uint32_t i)
  * More nodes than there are slots for a direct check: two nodes may share a slot, and both are accepted until one is
  * removed.
  */
-static void many_nodes(void **state)
+static void many_nodes(void **)
 {
 	static const struct ebpf_route none;
 	struct ip_addr ip = ip_of("10.77.0.0");
 	uint32_t many = 2 * ABI_NODE_CACHE;
 	char pin[96];
 
-	(void)state;
 	snprintf(pin, sizeof(pin), "%s/n1", bpffs);
 	assert_false(hears_node(0));
 	for (uint32_t i = 0; i < many; i++) {
@@ -145,12 +143,11 @@ static void dial_address(const char *dst, int verdict)
 }
 
 /* More own addresses than programs check without a lookup, also after a restart and after one was replaced. */
-static void many_addresses(void **state)
+static void many_addresses(void **)
 {
 	char text[ABI_OWN + 4][24], pin[96];
 	struct ip_addr ip, n1 = ip_of(N1);
 
-	(void)state;
 	snprintf(pin, sizeof(pin), "%s/n1", bpffs);
 	for (size_t i = 0; i < ARRAY_SIZE(text); i++) {
 		snprintf(text[i], sizeof(text[i]), "172.31.9.%zu", 130 + i);

@@ -54,11 +54,10 @@ static void one_network(int k)
 	ebpf_detach_task(e, devs[H2]);
 }
 
-static void many_networks(void **state)
+static void many_networks(void **)
 {
 	char text[16], gateway[16];
 
-	(void)state;
 	ebpf_detach_task(e, devs[H2]);
 	for (int k = 0; k < NETWORKS; k++) {
 		overlay_addr(text, k, 0);
@@ -82,11 +81,10 @@ static void many_networks(void **state)
 }
 
 /* A pass sets the new network before it deletes the old one with the same subnet. Other networks stay shut out. */
-static void a_subnet_taken_over_stays_isolated(void **state)
+static void a_subnet_taken_over_stays_isolated(void **)
 {
 	char src[16], smac[24];
 
-	(void)state;
 	ebpf_detach_task(e, devs[H2]);
 	set_network(FIRST_VNI, "10.50.0.0", "10.50.0.1", false);
 	set_network(FIRST_VNI + 1, "10.50.1.0", "10.50.1.1", false);

@@ -433,7 +433,7 @@ static void set_nodes(void)
 	OK(ebpf_set_node(e, &n2, &route, &err));
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
 	struct ebpf_port host = { .proto = TCP,
 		                  .published = 9090,
@@ -443,7 +443,6 @@ static int setup(void **state)
 		                  .ip = ip_of("10.0.0.11") };
 	struct ip_addr n1 = ip_of(N1), vip = ip_of("10.0.1.2"), empty = ip_of("10.0.1.3");
 
-	(void)state;
 	make_devices();
 	strcpy(bpffs, "/tmp/mesh-bpf-XXXXXX");
 	assert_non_null(mkdtemp(bpffs));
@@ -487,9 +486,8 @@ static int setup(void **state)
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	ebpf_destroy(e);
 	/* Everything is unpinned: only the two entries of bpffs itself are left. */
 	char left[96];

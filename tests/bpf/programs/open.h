@@ -44,9 +44,8 @@ static void forget_flows(void)
 	ebpf_flow_purge(e, &task);
 }
 
-static void quiet_flows_outlive_others(void **state)
+static void quiet_flows_outlive_others(void **)
 {
-	(void)state;
 	forget_flows();
 	shake_hands(QUIET, 1);
 	client_sends(QUIET, UDP, 0, 0);
@@ -67,9 +66,8 @@ static void quiet_flows_outlive_others(void **state)
 	forget_flows();
 }
 
-static bool first_has_socket(void *known, const struct ip_addr *task, struct sd_socks *out)
+static bool first_has_socket(void *known, const struct ip_addr *, struct sd_socks *out)
 {
-	(void)task;
 	vec_push(out, ((struct sd_sock){ .port = 80, .peer_port = QUIET, .peer = ip_of(CLIENT) }));
 	return *(bool *)known;
 }
@@ -120,7 +118,7 @@ static void open_other(uint16_t port)
 	other_client_sends(port, TCP, ACK);
 }
 
-static void a_full_table_keeps_a_reserve(void **state)
+static void a_full_table_keeps_a_reserve(void **)
 {
 	static const struct row refused = {
 		"beyond the reserve", PROG_UPLINK, UP0, { C(OTHER_PORT), .proto = TCP, .tcp = SYN }, DROPS(FLOW_FULL)
@@ -128,7 +126,6 @@ static void a_full_table_keeps_a_reserve(void **state)
 	struct ip_addr task = ip_of("10.0.0.11");
 	struct dp_fills fills = { 0 };
 
-	(void)state;
 	begin_other_service();
 	client_sends(QUIET - 1, TCP, SYN, 0);
 	task_sends(QUIET - 1, TCP, SYN | ACK);
@@ -151,9 +148,8 @@ static void a_full_table_keeps_a_reserve(void **state)
 	assert_int_equal(e->runtime->flows_used, 0);
 }
 
-static void closed_connections_take_nothing_of_a_reserve(void **state)
+static void closed_connections_take_nothing_of_a_reserve(void **)
 {
-	(void)state;
 	begin_other_service();
 	const struct abi_use *use = &e->services[lb_service_index(e, OTHER_SERVICE)].use;
 
@@ -178,9 +174,8 @@ static void closed_connections_take_nothing_of_a_reserve(void **state)
 	forget_flows();
 }
 
-static void a_connection_outlives_its_evicted_handshake(void **state)
+static void a_connection_outlives_its_evicted_handshake(void **)
 {
-	(void)state;
 	client_sends(QUIET, TCP, SYN, 0);
 	task_sends(QUIET, TCP, SYN | ACK);
 	flood(8081);
@@ -192,9 +187,8 @@ static void a_connection_outlives_its_evicted_handshake(void **state)
 }
 
 /* The task resets them, or ignores them as it does those with a wrong checksum. */
-static void forged_acknowledgements_fill_no_table(void **state)
+static void forged_acknowledgements_fill_no_table(void **)
 {
-	(void)state;
 	for (int port = SHORT; port < SHORT + OTHERS; port++) {
 		client_sends(port, TCP, ACK, 1);
 		if (port < SHORT + OTHERS / 2)
@@ -204,11 +198,10 @@ static void forged_acknowledgements_fill_no_table(void **state)
 	forget_flows();
 }
 
-static void wrong_counts_are_corrected(void **state)
+static void wrong_counts_are_corrected(void **)
 {
 	struct abi_use *use = &e->services[lb_service_index(e, 21)].use;
 
-	(void)state;
 	shake_hands(QUIET, 1);
 	e->runtime->flows_used += 5000;
 	use->flows -= 7;
@@ -220,7 +213,7 @@ static void wrong_counts_are_corrected(void **state)
 	forget_flows();
 }
 
-static void a_full_table_refuses(void **state)
+static void a_full_table_refuses(void **)
 {
 	static const struct row refused = {
 		"one more", PROG_UPLINK, UP0, { C(8081), .proto = TCP, .tcp = SYN }, DROPS(FLOW_FULL)
@@ -228,7 +221,6 @@ static void a_full_table_refuses(void **state)
 	int64_t now = clock_mono_ns();
 	int end = QUIET;
 
-	(void)state;
 	for (; !ebpf_flows_full(e) && end < QUIET + OTHERS; end++)
 		shake_hands(end, 1);
 	assert_in_range(end - QUIET, e->flows_max, flows_limit(e) + 1);
@@ -247,9 +239,8 @@ static void a_full_table_refuses(void **state)
 }
 
 /* The task may forward without sockets, so only its FIN tells that it is done. */
-static void a_full_table_gives_up_all_half_closed_connections(void **state)
+static void a_full_table_gives_up_all_half_closed_connections(void **)
 {
-	(void)state;
 	for (int port = QUIET; !ebpf_flows_full(e) && port < QUIET + OTHERS; port++) {
 		shake_hands(port, 1);
 		task_sends(port, TCP, FIN | ACK);
@@ -261,12 +252,11 @@ static void a_full_table_gives_up_all_half_closed_connections(void **state)
 	forget_flows();
 }
 
-static void choices_outlive_others(void **state)
+static void choices_outlive_others(void **)
 {
 	enum dp_backend_state states[CROWD];
 	int owner[100];
 
-	(void)state;
 	begin_crowd(states, 1);
 	states[1] = states[2] = DP_SERVING;
 	set_crowd(states);
@@ -296,14 +286,13 @@ static void task_calls(int port, uint8_t proto, uint8_t flags)
 		TC_ACT_REDIRECT });
 }
 
-static void flows_to_a_service_outlive_others(void **state)
+static void flows_to_a_service_outlive_others(void **)
 {
 	static const struct row back = {
 		"back",          PROG_VXLAN, VX,         { O2_TO_O1(200, QUIET), .proto = TCP, .tcp = ACK },
 		TC_ACT_REDIRECT, .vni = VNI, .from = N2, .out = { .dmac = O1_MAC, VIP_TO_O1(200, QUIET), .proto = TCP }
 	};
 
-	(void)state;
 	task_calls(QUIET, TCP, SYN);
 	task_calls(QUIET, TCP, ACK);
 	for (int port = SHORT; port < SHORT + OTHERS; port++) {

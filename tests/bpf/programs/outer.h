@@ -45,7 +45,7 @@ static void run_mutation(const struct mutation *m)
 	}
 }
 
-static void outer_received(void **state)
+static void outer_received(void **)
 {
 	static const struct mutation all[] = {
 		{ "as it should be", 0, 0, {}, TC_ACT_REDIRECT },
@@ -77,7 +77,6 @@ static void outer_received(void **state)
 		{ "another network", 48, 1, { 99 }, DROPS(UNKNOWN_SRC) },
 	};
 
-	(void)state;
 	ebpf_via_device(e, false);
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++)
 		run_mutation(&all[i]);
@@ -90,11 +89,10 @@ static void outer_received(void **state)
 }
 
 /* Frames of every length, with correct outer lengths. Without a whole inner header they go to the stack as they are. */
-static void outer_cut_short(void **state)
+static void outer_cut_short(void **)
 {
 	struct row r = { "cut", PROG_UPLINK, UP0 };
 
-	(void)state;
 	for (size_t cut = 20; cut < ETH_HLEN + 20 + 8; cut++) {
 		alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
 		uint8_t *f = in_mem + 2, *out = out_mem + 2;
@@ -143,14 +141,13 @@ static void set_way(unsigned ifindex, uint32_t mtu)
 	OK(ebpf_set_node(e, &n2, &route, &err));
 }
 
-static void outer_sent(void **state)
+static void outer_sent(void **)
 {
 	static const uint8_t ecn[][2] = { { 0, 0 },       { 1, 1 },       { 2, 2 },      { 3, 2 },
 		                          { 0xb8, 0xb8 }, { 0xb9, 0xb9 }, { 0xff, 0xfe } };
 	struct sent a = send_one(1000, 0), b = send_one(1000, 0);
 	int differ = 0;
 
-	(void)state;
 	assert_true(a.own && b.own);
 	assert_int_equal(a.port, b.port);
 	assert_int_not_equal(a.id, b.id);

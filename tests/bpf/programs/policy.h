@@ -260,9 +260,8 @@ static void rules_of_host_names(void)
 	ebpf_del_policy(e, 50);
 }
 
-static void rules(void **state)
+static void rules(void **)
 {
-	(void)state;
 	set_who("10.0.1.11", NULL, 50, false);
 	set_who("10.0.1.13", NULL, 51, false);
 	set_who("10.0.1.12", N2, 52, false);

@@ -61,7 +61,7 @@ static void run_probe(const struct probe_case *c)
 	assert_memory_equal(out + ABI_PROBE_OFF, &answer, sizeof(answer));
 }
 
-static void probes(void **state)
+static void probes(void **)
 {
 #define QUESTION { .magic = ABI_PROBE_MAGIC, .size = PROBE_SIZE, .token = 0x1122334455667788 }
 #define REPLY { .magic = ABI_PROBE_MAGIC, .size = PROBE_SIZE, .token = 7, .answer = 1 }
@@ -75,7 +75,6 @@ static void probes(void **state)
 		{ "of a stranger", QUESTION, "172.31.9.66", PROBE_SIZE, false, 1, 0 },
 	};
 
-	(void)state;
 	FOR_EACH_WAY
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++)
 		run_probe(&cases[i]);

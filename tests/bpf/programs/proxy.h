@@ -151,12 +151,11 @@ static void proxied_calls(void)
 	OK(ebpf_set_vip(e, &p.vip, 30, &err));
 }
 
-static void proxies(void **state)
+static void proxies(void **)
 {
 	const struct pk to_port = { T1_TO(N1, 5001, 8082), .proto = TCP, .tcp = SYN };
 	struct pk from_nft = from_end;
 
-	(void)state;
 	set_how(BY_OWN_HEADERS);
 	proxies_and_tasks();
 	secret_on_every_way();

@@ -26,11 +26,10 @@ static bool reachable(int prog, int reason)
 }
 
 /* Must run after all other tests. */
-static void every_drop_reason_was_hit(void **state)
+static void every_drop_reason_was_hit(void **)
 {
 	int wrong = 0;
 
-	(void)state;
 	for (int p = 0; p < PROG_MAX; p++)
 		for (int r = 0; r < DROP_MAX; r++) {
 			const char *id, *text;

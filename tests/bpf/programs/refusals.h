@@ -23,13 +23,12 @@ static uint64_t refused_packets(const struct taken_refusals *all, uint64_t from_
 	return 0;
 }
 
-static void a_scan_leaves_room_for_other_refusals(void **state)
+static void a_scan_leaves_room_for_other_refusals(void **)
 {
 	static const struct row other = { FROM_N2_TASK("another caller", TO("11", 5432), .proto = TCP, .tcp = SYN),
 		                          DROPS(ALLOW_FROM) };
 	struct row scan = { "a scan", PROG_TASK, H2, { FROM_H2, TO("11", 1), .proto = UDP }, DROPS(ALLOW_FROM) };
 	CLEAN_VEC struct taken_refusals all = { 0 };
-	(void)state;
 
 	set_who("10.0.1.11", NULL, 50, false);
 	set_who("10.0.1.13", NULL, 51, false);

@@ -14,7 +14,7 @@
 		.from = N2
 
 /* T1 serves and T3 drains on this node, and T2 is on the next of three nodes. The tables have only T1. */
-static void a_moved_connection_is_searched_for(void **state)
+static void a_moved_connection_is_searched_for(void **)
 {
 	static const struct row rows[] = {
 		{ "begins at T1", TUNNELLED(FROM_N2, T1_MAC, TO_MOVING(7201), .tcp = SYN), .out = { .dmac = T1_MAC } },
@@ -74,7 +74,6 @@ static void a_moved_connection_is_searched_for(void **state)
 	struct ebpf_service s = { .key = 21, .vni = INGRESS_VNI, .backends = b, .n = 3, .search = { b[1].ip, 3 } };
 	const struct ip_addr moving[] = { ip_of(MOVING), ip_of(OUTSIDE6 MOVING) };
 
-	(void)state;
 	ebpf_detach_task(e, devs[H2]);
 	attach(H2, INGRESS_VNI, "10.0.0.13", 8, false);
 	set_endpoint(INGRESS_VNI, "10.0.0.13", NULL);

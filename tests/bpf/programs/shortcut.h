@@ -54,13 +54,12 @@ static bool leaves_by_shortcut(const struct pk *p, unsigned k)
 	return taken;
 }
 
-static void new_data_takes_an_open_shortcut(void **state)
+static void new_data_takes_an_open_shortcut(void **)
 {
 	const struct pk data = { O1_TO("10.0.1.12", 5100, 80), .dmac = O2_MAC, .proto = TCP, .tcp = ACK };
 	struct ebpf_shortcuts *s = ebpf_shortcuts_open(e, NULL, NULL);
 	struct pk reset = data, other_ttl = data;
 
-	(void)state;
 	reset.tcp = RST;
 	other_ttl.ttl = 9;
 	set_how(BY_OWN_HEADERS);
@@ -128,11 +127,10 @@ static void arrives(const char *from, uint16_t tag, struct row want)
 		check_frame(&want.out, out + 2, n);
 }
 
-static void only_offered_segments_are_restored(void **state)
+static void only_offered_segments_are_restored(void **)
 {
 	const struct pk data = { O2_TO_O1(5101, 80), .proto = TCP };
 
-	(void)state;
 	set_how(BY_XDP);
 	for (int six = 1; six >= 0; six--) {
 		over6 = six;
@@ -158,14 +156,13 @@ static void only_offered_segments_are_restored(void **state)
 	}
 }
 
-static void a_task_cannot_pose_as_a_shortcut(void **state)
+static void a_task_cannot_pose_as_a_shortcut(void **)
 {
 	struct pk p = { O1_TO(N2, LABEL_PORT, 4789), .dmac = HOST_MAC, .proto = TCP, .tcp = ACK };
 	const struct row r = { "", PROG_TASK, H0 };
 	alignas(8) uint8_t in[2 + 256], out[2 + 512];
 	size_t n;
 
-	(void)state;
 	assert_int_equal(test_run(&r, in + 2, build_segment(&p, 0, 0, in + 2), out + 2, &n), TC_ACT_OK);
 	assert_int_equal(test_run(&r, in + 2, build_segment(&p, 0, LABEL_TAG, in + 2), out + 2, &n), TC_ACT_SHOT);
 	p.frag = 0x2000;

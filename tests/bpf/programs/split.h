@@ -82,14 +82,13 @@ static unsigned reached_by(const char *client)
 }
 enum { OWN_TASKS = 0x07, CANARY_TASKS = 0x18, OTHER_TASK = 0x20 };
 
-static void the_longest_prefix_decides(void **state)
+static void the_longest_prefix_decides(void **)
 {
 	struct split x = { ALL_SERVE, .n = 3,
 		           .ranges = { range_to(TESTER, 32, 7), range_to("198.51.100.0", 24, 5),
 		                       range_to("::", 0, 7) } };
 	size_t before = chunks_in_use();
 
-	(void)state;
 	FOR_EACH_WAY
 	{
 		x.ranges[0].group = 7;
@@ -110,7 +109,7 @@ static void the_longest_prefix_decides(void **state)
 }
 
 /* Ranges come and change their group, backends come and go. A range that ends stays, as the plan has it. */
-static void flows_keep_their_task_through_rules(void **state)
+static void flows_keep_their_task_through_rules(void **)
 {
 	static const char *const clients[] = { TESTER, COLLEAGUE, CLIENT };
 	static int owner[FLOWS];
@@ -118,7 +117,6 @@ static void flows_keep_their_task_through_rules(void **state)
 	uint64_t rnd = 7;
 	int n = 0;
 
-	(void)state;
 	set_split(&x);
 	for (int change = 0; change < 90; change++) {
 		for (int k = 0; k < 9; k++, n++) {
@@ -151,11 +149,10 @@ static void flows_keep_their_task_through_rules(void **state)
 }
 
 /* Another node has taken a flow over, and sends it to a task that is not its own. */
-static void the_second_chance_follows_the_range(void **state)
+static void the_second_chance_follows_the_range(void **)
 {
 	struct split x = { ALL_SERVE, .n = 1, .ranges = { range_to(TESTER, 32, 5) } };
 
-	(void)state;
 	set_how(BY_OWN_HEADERS);
 	set_split(&x);
 	for (uint16_t port = 45000; port < 45020; port++) {
@@ -170,11 +167,10 @@ static void the_second_chance_follows_the_range(void **state)
 	ebpf_del_service(e, SPLIT_KEY);
 }
 
-static void rules_go_before_affinity(void **state)
+static void rules_go_before_affinity(void **)
 {
 	struct split x = { ALL_SERVE, .affinity_s = 60, .ranges = { range_to(TESTER, 32, 5) } };
 
-	(void)state;
 	set_split(&x);
 	int own = sent_to(TESTER, UDP, 1, 0);
 	assert_int_equal(reached_by(TESTER), 1u << own);
@@ -197,7 +193,7 @@ static void rules_go_before_affinity(void **state)
 	ebpf_del_service(e, SPLIT_KEY);
 }
 
-static void clients_of_a_range_wait_for_its_sleeper(void **state)
+static void clients_of_a_range_wait_for_its_sleeper(void **)
 {
 	static const struct row held = {
 		"waits",
@@ -209,7 +205,6 @@ static void clients_of_a_range_wait_for_its_sleeper(void **state)
 	};
 	struct split x = { ALL_SERVE, .n = 1, .ranges = { range_to(TESTER, 32, 9) } };
 
-	(void)state;
 	x.ranges[0].sleeper = 1;
 	set_split(&x);
 	ebpf_set_hold(e, devs[H2]);

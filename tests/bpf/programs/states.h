@@ -5,7 +5,7 @@
 #include "tests/bpf/programs/node.h"
 #include "tests/bpf/programs/task.h"
 
-static void drain(void **state)
+static void drain(void **)
 {
 	static const struct row old[] = {
 		{ "begins while it serves",
@@ -95,7 +95,6 @@ static void drain(void **state)
 	};
 	struct ebpf_service s = { .key = 21, .vni = INGRESS_VNI, .backends = b, .n = 1 };
 
-	(void)state;
 	RUN(old);
 	b[0].state = DP_DRAINING;
 	s.n = 2;
@@ -139,7 +138,7 @@ static void drain(void **state)
 	set_backend(21, INGRESS_VNI, "10.0.0.11", NULL, DP_SERVING);
 }
 
-static void flow_count_follows_tcp(void **state)
+static void flow_count_follows_tcp(void **)
 {
 #define STEP(n_, p_, d_, flags, ...) { n_, p_, d_, { __VA_ARGS__, .proto = TCP, .tcp = flags }, TC_ACT_REDIRECT }
 #define FROM_CLIENT CLIENT_TO_N1(7100, 8081)
@@ -162,7 +161,6 @@ static void flow_count_follows_tcp(void **state)
 	struct dp_counters st;
 	size_t n;
 
-	(void)state;
 	ebpf_flow_purge(e, &t1);
 	OK(ebpf_service_stats(e, 21, &t1, &st));
 	uint64_t conns = st.conns, in = st.packets_in, out = st.packets_out;
@@ -181,7 +179,7 @@ static void flow_count_follows_tcp(void **state)
  * A task that has answered on a port and now refuses has ended: the client has to send its SYN again. After a second
  * refusal the client gets it, because the port may really be closed.
  */
-static void refusals(void **state)
+static void refusals(void **)
 {
 #define REFUSES(n_, ...) { n_, PROG_TASK, H1, { FROM_TASK, .proto = TCP, .tcp = RST | ACK, .ack = 1000 }, __VA_ARGS__ }
 #define TOLD(ack_) TC_ACT_REDIRECT, .out = { N1_TO_CLIENT(8081, 7100), .proto = TCP, .ttl = 63, .ack = ack_ }
@@ -204,14 +202,13 @@ static void refusals(void **state)
 	struct ip_addr t1 = ip_of("10.0.0.11");
 	struct abi_addr at = ebpf_addr(&t1);
 
-	(void)state;
 	backend_at(e, lb_backend_index(e, INGRESS_VNI, &at))->heard = 0;
 	RUN(never);
 	RUN(died);
 }
 
 /* After a restart, unwanted objects are removed, and wanted ones were always there. */
-static void restart_sweeps(void **state)
+static void restart_sweeps(void **)
 {
 	static const struct row kept[] = {
 		{ "a flow of before",
@@ -242,7 +239,6 @@ static void restart_sweeps(void **state)
 	char pin[96];
 	struct dp_counters st;
 
-	(void)state;
 	RUN(kept);
 	uint64_t table = e->services[lb_service_index(e, 21)].cur;
 	ebpf_close(e);

@@ -7,7 +7,7 @@
 #define T_(d) O1_TO(d, 100, 200)
 #define T(d) T_(d), .dmac = HOST_MAC
 
-static void task(void **state)
+static void task(void **)
 {
 	static const struct row rows[] = {
 		{ "to a neighbour here",
@@ -214,7 +214,6 @@ static void task(void **state)
 		  DROPS(SPOOF) },
 	};
 
-	(void)state;
 	RUN_OVER_BOTH(rows);
 }
 
@@ -259,12 +258,11 @@ static size_t ask_nd(const char *who, const uint8_t me[6], uint8_t f[128])
 	return ETH_HLEN + 40 + 32;
 }
 
-static void check_nd(const uint8_t *f, const uint8_t *out, const uint8_t me[6], const uint8_t mac[6])
+static void check_nd(const uint8_t *f, const uint8_t *out, const uint8_t[6], const uint8_t mac[6])
 {
 	const struct ipv6hdr *ip = (const void *)(out + ETH_HLEN), *asked = (const void *)(f + ETH_HLEN);
 	const uint8_t *nd = (const void *)(ip + 1), *target = (const uint8_t *)(asked + 1) + 8;
 
-	(void)me;
 	assert_int_equal(ip->hop_limit, 255);
 	assert_memory_equal(&ip->saddr, target, 16);
 	assert_memory_equal(&ip->daddr, &asked->saddr, 16);
@@ -277,7 +275,7 @@ static void check_nd(const uint8_t *f, const uint8_t *out, const uint8_t me[6], 
 }
 
 /* {address asked for, MAC in the answer}; without a MAC the question is dropped. */
-static void neighbours(void **state)
+static void neighbours(void **)
 {
 	static const struct {
 		const char *who, *mac;
@@ -288,7 +286,6 @@ static void neighbours(void **state)
 	};
 	static const struct row run = { "neighbours", PROG_TASK, H0 };
 
-	(void)state;
 	for (size_t i = 0; i < 2 * ARRAY_SIZE(rows); i++) {
 		const char *who = rows[i / 2].who, *want = rows[i / 2].mac;
 		alignas(8) uint8_t mem[2 + 128] = {}, out_mem[2 + 512], mac[6], me[6];
@@ -313,7 +310,7 @@ static void neighbours(void **state)
 }
 
 /* Datagrams to a service address, translated one by one: when their task drains, another one answers. */
-static void service_datagrams_leave_who_drains(void **state)
+static void service_datagrams_leave_who_drains(void **)
 {
 	struct ebpf_backend b[2] = { { .ip = ip_of("10.0.1.12"), .node = ip_of(N2) },
 		                     { .ip = ip_of("10.0.1.13"), .node = ip_of(N2) } };
@@ -327,7 +324,6 @@ static void service_datagrams_leave_who_drains(void **state)
 		           .out = { .proto = UDP } };
 	struct ip_addr vip = ip_of("10.0.1.4");
 
-	(void)state;
 	set_endpoint(VNI, "10.0.1.13", N2);
 	for (int i = 0; i < 3; i++) {
 		b[i % 2].state = DP_SERVING;
@@ -342,7 +338,7 @@ static void service_datagrams_leave_who_drains(void **state)
 	ebpf_del_endpoint(e, VNI, &b[1].ip);
 }
 
-static void a_datagram_restores_the_evicted_entry_of_its_answer(void **state)
+static void a_datagram_restores_the_evicted_entry_of_its_answer(void **)
 {
 	static const struct row rows[] = {
 		{ "to the service",
@@ -366,7 +362,6 @@ static void a_datagram_restores_the_evicted_entry_of_its_answer(void **state)
 		                     .pport = htons(200),
 		                     .proto = UDP };
 
-	(void)state;
 	RUN_OVER_BOTH(rows);
 	for (back.v6 = 0; back.v6 < 2; back.v6++)
 		assert_int_equal(bpf_map_delete_elem(e->table_fd[TABLE_UDP_VIP_FLOWS], &back), 0);

@@ -5,7 +5,7 @@
 #include "dataplane/state/bans.h"
 #include "tests/bpf/programs/flood.h"
 
-static void address_ranges(void **state)
+static void address_ranges(void **)
 {
 	static const struct row limited[] = {
 		{ "source in a range",
@@ -75,7 +75,6 @@ static void address_ranges(void **state)
 		                  { .net = ip_of("172.31.9.128"), .prefix = 25, .dialled = true } };
 	struct ebpf_service s = { .key = 80, .vni = INGRESS_VNI, .backends = &b, .n = 1, .ranges = r, .n_ranges = 2 };
 
-	(void)state;
 	OK(ebpf_set_service(e, &s, &err));
 	set_port(8090, 80, false);
 	RUN(limited);
@@ -90,7 +89,7 @@ static void address_ranges(void **state)
 	ebpf_del_service(e, 80);
 }
 
-static void banned_clients(void **state)
+static void banned_clients(void **)
 {
 	static const struct row banned[] = {
 		{ "a banned client", PROG_UPLINK, UP0, { C(8081), .proto = TCP, .tcp = SYN }, DROPS(BANNED) },
@@ -117,7 +116,6 @@ static void banned_clients(void **state)
 	struct ban_change on = { .on = true };
 	struct bans change = { .changes = { &on, 1, 1 } }, none = { .all = true };
 
-	(void)state;
 	OK(ban_parse("172.31.0.0/16", &on.ban, &err));
 	OK(ebpf_set_bans(e, &change, &err));
 	RUN(banned);
@@ -191,7 +189,7 @@ static void begin_crowd(enum dp_backend_state *states, int n)
 }
 
 /* Affinity is turned on and off, with changes of the set in between: open connections stay. */
-static void affinity_turned_on_and_off(void **state)
+static void affinity_turned_on_and_off(void **)
 {
 	enum dp_backend_state states[CROWD];
 	static const struct {
@@ -200,7 +198,6 @@ static void affinity_turned_on_and_off(void **state)
 	} steps[] = { { 600, 4 }, { 600, 5 }, { 0, 5 }, { 600, 5 }, { 0, 6 }, { 0, 5 }, { 600, 6 } };
 	int at[240], n = 60;
 
-	(void)state;
 	begin_crowd(states, 4);
 	begin_connections(at, 0, n);
 	for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
@@ -260,9 +257,8 @@ static unsigned passed_on(unsigned first)
  * A new datagram is passed on by the slot's previous backend. A backend that another node's table names, which may be
  * newer, keeps it.
  */
-static void datagrams_by_another_table(void **state)
+static void datagrams_by_another_table(void **)
 {
-	(void)state;
 	empty_choices();
 	serve_by(true, false);
 	set_port(8098, 78, false);
@@ -276,13 +272,12 @@ static void datagrams_by_another_table(void **state)
 }
 
 /* Datagram flows with packets soon after a switch of traffic stay where they are for good; the others move. */
-static void datagrams_through_a_switch(void **state)
+static void datagrams_through_a_switch(void **)
 {
 	enum dp_backend_state states[CROWD];
 	bool spare[CROWD] = { true };
 	int mine[40], n = 0;
 
-	(void)state;
 	begin_crowd(states, 2);
 	for (int f = 0; n < 40; f++)
 		if (datagram_goes_to(f) == 0)
@@ -297,12 +292,11 @@ static void datagrams_through_a_switch(void **state)
 }
 
 /* When a task drains, its datagram flows move, whether or not they are in a table. */
-static void datagrams_leave_who_drains(void **state)
+static void datagrams_leave_who_drains(void **)
 {
 	enum dp_backend_state states[CROWD];
 	unsigned there = 0;
 
-	(void)state;
 	begin_crowd(states, 2);
 	states[2] = DP_SERVING;
 	set_affine(states, NULL, 0);
@@ -317,7 +311,7 @@ static void datagrams_leave_who_drains(void **state)
 	ebpf_del_service(e, 77);
 }
 
-static void only_old_datagram_flows_stay_with_a_suspect(void **state)
+static void only_old_datagram_flows_stay_with_a_suspect(void **)
 {
 	struct ebpf_backend b[] = {
 		{ .ip = ip_of("10.0.0.21"), .node = ip_of(N2), .state = DP_DRAINING, .suspected = true },
@@ -327,7 +321,6 @@ static void only_old_datagram_flows_stay_with_a_suspect(void **state)
 	enum dp_backend_state states[CROWD];
 	int at[100], avoided = 0;
 
-	(void)state;
 	begin_crowd(states, 2);
 	for (int f = 0; f < 100; f++)
 		at[f] = datagram_goes_to(f);
@@ -357,12 +350,11 @@ static void age_affinity(uint64_t seconds)
  * All connections of a client go to the task of its first one, also when the set changes. Open ones stay when affinity
  * ends.
  */
-static void affinity(void **state)
+static void affinity(void **)
 {
 	enum dp_backend_state states[CROWD];
 	bool spare[CROWD] = {};
 
-	(void)state;
 	for (int i = 0; i < CROWD; i++)
 		states[i] = DP_BACKEND_STATE_MAX;
 	states[0] = DP_SERVING;

@@ -32,11 +32,10 @@ static void assert_arrives(const struct pk *in, enum ebpf_prog p, uint32_t vni, 
 	assert_int_equal(out_len, n);
 }
 
-static void only_what_the_router_sees_has_the_private_address(void **state)
+static void only_what_the_router_sees_has_the_private_address(void **)
 {
 	struct ebpf_network n = { .subnet = ip_of("10.0.3.0"), .prefix = 24, .gateway = ip_of("10.0.3.1") };
 
-	(void)state;
 	ebpf_via_device(e, false);
 	ebpf_set_wireguard(e, devs[UP0]);
 	for (int secret = 0; secret < 2; secret++) {

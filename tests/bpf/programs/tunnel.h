@@ -4,7 +4,7 @@
 
 #include "tests/bpf/programs/node.h"
 
-static void tunnel(void **state)
+static void tunnel(void **)
 {
 	static const struct row rows[] = {
 		{ "a stranger",
@@ -136,6 +136,5 @@ static void tunnel(void **state)
 		  .only = 4 },
 	};
 
-	(void)state;
 	RUN_OVER_BOTH(rows);
 }

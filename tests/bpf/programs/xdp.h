@@ -91,7 +91,7 @@ static void run_xdp_case(const struct xdp_case *c)
 	assert_same_frame(by_xdp, by_tc, tc_len, !c->from);
 }
 
-static void xdp(void **state)
+static void xdp(void **)
 {
 	static const struct xdp_case cases[] = {
 		{ "SYN to a task elsewhere", { C(8082), .proto = TCP, .tcp = SYN }, .taken = XDP_TX },
@@ -138,7 +138,6 @@ static void xdp(void **state)
 		  VNI },
 	};
 
-	(void)state;
 	set_how(BY_XDP);
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++)
 		run_xdp_case(&cases[i]);
@@ -174,12 +173,11 @@ static uint8_t neighbour_asked(void)
 }
 
 /* XDP asks the kernel for a node's neighbour at intervals; an address from a received packet is used at once. */
-static void xdp_neighbour_moves(void **state)
+static void xdp_neighbour_moves(void **)
 {
 	struct timespec tick = { .tv_nsec = 10000000 };
 	int tries = 3000;
 
-	(void)state;
 	set_how(BY_XDP);
 	assert_int_equal(neighbour_asked(), 0x0c);
 	set_neighbour("02:aa:00:00:00:0e");
@@ -192,7 +190,7 @@ static void xdp_neighbour_moves(void **state)
 }
 
 /* An XDP program of others that is attached already stays. */
-static void another_xdp_program_stays(void **state)
+static void another_xdp_program_stays(void **)
 {
 	/* r0 = XDP_PASS; exit */
 	static const struct bpf_insn pass[] = { { .code = 0xb7, .imm = XDP_PASS }, { .code = 0x95 } };
@@ -201,7 +199,6 @@ static void another_xdp_program_stays(void **state)
 	uint32_t id, still;
 	struct mesh_err err = {};
 
-	(void)state;
 	assert_true(fd >= 0);
 	assert_int_equal(bpf_xdp_attach((int)devs[VX], fd, XDP_FLAGS_DRV_MODE, &o), 0);
 	assert_int_equal(bpf_xdp_query_id((int)devs[VX], XDP_FLAGS_DRV_MODE, &id), 0);
@@ -215,12 +212,11 @@ static void another_xdp_program_stays(void **state)
 }
 
 /* XDP cannot reach the destination: all packets are passed. */
-static void xdp_has_no_way(void **state)
+static void xdp_has_no_way(void **)
 {
 	struct xdp_case out = { "to a task elsewhere", { C(8082), .proto = TCP, .tcp = SYN } };
 	struct xdp_case in = { "its answer", ANSWER(TCP), N2, INGRESS_VNI };
 
-	(void)state;
 	set_how(BY_XDP);
 	set_way(devs[UP0], 100);
 	run_xdp_case(&out);

@@ -16,10 +16,9 @@ static int with_standby(struct moves *x, const char *failover)
 	return standby_on(x, 0);
 }
 
-static void a_standby_takes_over_and_the_lost_copy_is_kept(void **state)
+static void a_standby_takes_over_and_the_lost_copy_is_kept(void **)
 {
 	struct moves x;
-	(void)state;
 	int standby = with_standby(&x, "auto");
 	cut_off(&x, 0, 1);
 	run_s(&x, 5);
@@ -41,10 +40,9 @@ static void a_standby_takes_over_and_the_lost_copy_is_kept(void **state)
 	moves_close(&x);
 }
 
-static void only_a_copy_that_another_has_gone_on_from_is_deleted_unasked(void **state)
+static void only_a_copy_that_another_has_gone_on_from_is_deleted_unasked(void **)
 {
 	struct moves x;
-	(void)state;
 	with_database(&x);
 	move(&x, "data", 3);
 	move(&x, "data", 1);
@@ -67,9 +65,8 @@ static void only_a_copy_that_another_has_gone_on_from_is_deleted_unasked(void **
 	moves_close(&x);
 }
 
-static void a_failover_by_hand_is_led_to_its_second_volume(void **state)
+static void a_failover_by_hand_is_led_to_its_second_volume(void **)
 {
-	(void)state;
 	for (int first = 0; first < 2; first++) {
 		struct moves x;
 		int standby = with_standby(&x, "manual");
@@ -83,10 +80,9 @@ static void a_failover_by_hand_is_led_to_its_second_volume(void **state)
 	}
 }
 
-static void no_prune_takes_the_standby_of_a_node_that_was_removed(void **state)
+static void no_prune_takes_the_standby_of_a_node_that_was_removed(void **)
 {
 	struct moves x;
-	(void)state;
 	int standby = with_standby(&x, "manual");
 	lose_machine(&x, 0);
 	remove_service(&x, "db");
@@ -101,10 +97,9 @@ static void no_prune_takes_the_standby_of_a_node_that_was_removed(void **state)
 	moves_close(&x);
 }
 
-static void a_frozen_task_goes_on_if_nothing_has_taken_its_place(void **state)
+static void a_frozen_task_goes_on_if_nothing_has_taken_its_place(void **)
 {
 	struct moves x;
-	(void)state;
 	with_standby(&x, "auto");
 	size_t starts = x.starts;
 	x.nodes[0].side = 1;
@@ -132,10 +127,9 @@ static void assert_no_failover(struct moves *x, const char *reason)
 	moves_close(x);
 }
 
-static void only_a_machine_that_is_gone_is_replaced(void **state)
+static void only_a_machine_that_is_gone_is_replaced(void **)
 {
 	struct moves x;
-	(void)state;
 	with_standby(&x, "auto");
 	set_state(&x, 0, MD_NODE_DOWN);
 	run_s(&x, 20);
@@ -158,10 +152,9 @@ static void only_a_machine_that_is_gone_is_replaced(void **state)
 	assert_no_failover(&x, "Its standby does not take over: n0 is not gone");
 }
 
-static void nothing_fails_over_without_a_fence(void **state)
+static void nothing_fails_over_without_a_fence(void **)
 {
 	struct moves x;
-	(void)state;
 	int standby = with_standby(&x, "auto");
 	lose_machine(&x, 1);
 	lose_machine(&x, 5 - standby);
@@ -173,10 +166,9 @@ static void nothing_fails_over_without_a_fence(void **state)
 	assert_no_failover(&x, "it takes two other nodes that are up");
 }
 
-static void a_stale_standby_does_not_take_over(void **state)
+static void a_stale_standby_does_not_take_over(void **)
 {
 	struct moves x;
-	(void)state;
 	with_standby(&x, "auto");
 	x.error = "no space left";
 	run_s(&x, 20);
@@ -191,10 +183,9 @@ static void a_stale_standby_does_not_take_over(void **state)
 	assert_no_failover(&x, "older than the silence");
 }
 
-static void the_lost_copy_goes_on_if_no_task_has_run_on_the_standby(void **state)
+static void the_lost_copy_goes_on_if_no_task_has_run_on_the_standby(void **)
 {
 	struct moves x;
-	(void)state;
 	int standby = with_standby(&x, "auto");
 	EDIT_NODE(&x, standby, n->spec.availability = MD_AVAIL_PAUSE);
 	lose_machine(&x, 0);
@@ -211,10 +202,9 @@ static void the_lost_copy_goes_on_if_no_task_has_run_on_the_standby(void **state
 	assert_no_failover(&x, "has said whether a task has run on its standby");
 }
 
-static void each_service_takes_over_by_itself(void **state)
+static void each_service_takes_over_by_itself(void **)
 {
 	struct moves x;
-	(void)state;
 	moves_open(&x, 1);
 	add_service(&x, "db", 1, .volumes = { "data" }, .failover = "auto", .memory = 3LL << 30);
 	add_service(&x, "cache", 1, .volumes = { "cache" }, .failover = "auto");
@@ -229,10 +219,9 @@ static void each_service_takes_over_by_itself(void **state)
 	assert_no_failover(&x, "Its standby does not take over: n2 does not take the task: memory");
 }
 
-static void a_task_that_no_report_has_seen_keeps_the_standby(void **state)
+static void a_task_that_no_report_has_seen_keeps_the_standby(void **)
 {
 	struct moves x;
-	(void)state;
 	int standby = with_standby(&x, "auto");
 	lose_machine(&x, 0);
 	run_s(&x, 12);
@@ -247,10 +236,9 @@ static void a_task_that_no_report_has_seen_keeps_the_standby(void **state)
 	moves_close(&x);
 }
 
-static void passes_go_on_while_a_move_waits(void **state)
+static void passes_go_on_while_a_move_waits(void **)
 {
 	struct moves x;
-	(void)state;
 	int standby = with_standby(&x, "auto");
 	x.slow_image = true;
 	assert_int_equal(request(&x, "data", standby, NULL), 0);
@@ -262,10 +250,9 @@ static void passes_go_on_while_a_move_waits(void **state)
 	moves_close(&x);
 }
 
-static void no_write_is_given_up_for_a_reboot_or_without_a_task(void **state)
+static void no_write_is_given_up_for_a_reboot_or_without_a_task(void **)
 {
 	struct moves x;
-	(void)state;
 	int standby = with_standby(&x, "auto");
 	EDIT_NODE(&x, 0, n->description.leaving = true);
 	run_s(&x, 1);
@@ -284,10 +271,9 @@ static void no_write_is_given_up_for_a_reboot_or_without_a_task(void **state)
 	moves_close(&x);
 }
 
-static void a_standby_follows_moves_and_waits_for_the_user(void **state)
+static void a_standby_follows_moves_and_waits_for_the_user(void **)
 {
 	struct moves x;
-	(void)state;
 	int standby = with_standby(&x, "manual");
 	move(&x, "data", standby);
 	run_s(&x, 3);
@@ -304,9 +290,8 @@ static void a_standby_follows_moves_and_waits_for_the_user(void **state)
 	moves_close(&x);
 }
 
-static void a_disk_that_was_set_back_overwrites_no_standby(void **state)
+static void a_disk_that_was_set_back_overwrites_no_standby(void **)
 {
-	(void)state;
 	for (int run = 0; run < 2; run++) {
 		struct image last_night = { 0 };
 		struct moves x;

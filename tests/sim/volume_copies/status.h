@@ -27,10 +27,9 @@ static void assert_status(struct moves *x, enum status_state state, const char *
 	assert_that(x, state < STATUS_BLOCKED ? !warnings.n : warnings.n && strstr(warnings.v[0], text));
 }
 
-static void a_volume_says_whether_it_can_fail_over(void **state)
+static void a_volume_says_whether_it_can_fail_over(void **)
 {
 	struct moves x;
-	(void)state;
 	with_standby(&x, "manual");
 	make_manager(&x, 0, MD_REACH_REACHABLE);
 	assert_status(&x, STATUS_MANUAL, "the standby of volume data is");
@@ -54,11 +53,10 @@ static void a_volume_says_whether_it_can_fail_over(void **state)
 	moves_close(&x);
 }
 
-static void a_deploy_warns_before_the_volume_exists(void **state)
+static void a_deploy_warns_before_the_volume_exists(void **)
 {
 	CLEAN_STRS struct str_list warnings = { 0 };
 	struct moves x;
-	(void)state;
 	moves_open(&x, 1);
 	moves_spread(&x);
 	make_manager(&x, 0, MD_REACH_REACHABLE);
@@ -72,9 +70,8 @@ static void a_deploy_warns_before_the_volume_exists(void **state)
 	moves_close(&x);
 }
 
-static void a_restore_ends_a_freeze_unless_a_worker_may_have_taken_over(void **state)
+static void a_restore_ends_a_freeze_unless_a_worker_may_have_taken_over(void **)
 {
-	(void)state;
 	for (int worker = 0; worker < 2; worker++) {
 		CLEAN_BUF struct buf saved = { 0 };
 		struct moves x;

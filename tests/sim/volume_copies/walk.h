@@ -204,12 +204,11 @@ static void walk(struct moves *x, uint64_t seed)
 
 static uint64_t seed_now;
 
-static void random_walks(void **state)
+static void random_walks(void **)
 {
 	const char *count = getenv("MESH_SIM_SEEDS"), *one = getenv("MESH_SIM_SEED");
 	uint64_t first = one ? strtoull(one, NULL, 10) : 1, n = one ? 1 : count ? strtoull(count, NULL, 10) : 40;
 	size_t starts = 0, failovers = 0, freezes = 0, refusals = 0;
-	(void)state;
 	for (seed_now = first; seed_now < first + n; seed_now++) {
 		struct moves x;
 		moves_open(&x, seed_now);
@@ -230,10 +229,9 @@ static void random_walks(void **state)
 	assert_true(n < 40 || refusals);
 }
 
-static void walks_that_found_faults(void **state)
+static void walks_that_found_faults(void **)
 {
 	static const uint64_t seeds[] = { 11, 37, 64, 109, 412, 430, 592, 782, 1232 };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(seeds); i++) {
 		struct moves x;
 		moves_open(&x, seed_now = seeds[i]);
@@ -243,9 +241,8 @@ static void walks_that_found_faults(void **state)
 	seed_now = 0;
 }
 
-static int name_the_seed(void **state)
+static int name_the_seed(void **)
 {
-	(void)state;
 	if (seed_now)
 		fprintf(stderr, "again: MESH_SIM_SEED=%llu\n", (unsigned long long)seed_now);
 	return 0;

@@ -12,9 +12,8 @@
 #include "control/loop/loop_time.h"
 #include "tests/support/test.h"
 
-static void an_error_tells_its_story_from_the_outside_in(void **state)
+static void an_error_tells_its_story_from_the_outside_in(void **)
 {
-	(void)state;
 	struct mesh_err err = { 0 };
 	int rc = mesh_fail(&err, MESH_E_NOT_FOUND, "not found");
 	rc = mesh_wrap(&err, rc, "network '%s'", "blue");
@@ -28,9 +27,8 @@ static void an_error_tells_its_story_from_the_outside_in(void **state)
 	assert_int_equal(mesh_fail(NULL, -EIO, "unheard"), -EIO);
 }
 
-static void a_map_keeps_what_it_is_told(void **state)
+static void a_map_keeps_what_it_is_told(void **)
 {
-	(void)state;
 	struct map m = { 0 };
 	char key[16];
 	for (intptr_t i = 1; i <= 5000; i++) {
@@ -62,9 +60,8 @@ static void a_map_keeps_what_it_is_told(void **state)
 	map_fini(&m);
 }
 
-static void durations_are_gos(void **state)
+static void durations_are_gos(void **)
 {
-	(void)state;
 	static const struct {
 		const char *text;
 		int64_t ns;
@@ -98,7 +95,7 @@ static void durations_are_gos(void **state)
 	}
 }
 
-static void ages_are_rounded_as_docker_rounds_them(void **state)
+static void ages_are_rounded_as_docker_rounds_them(void **)
 {
 	static const struct {
 		int64_t s;
@@ -110,16 +107,14 @@ static void ages_are_rounded_as_docker_rounds_them(void **state)
 		      { 14 * 86400, "2 weeks" },   { 60 * 86400, "2 months" }, { 800 * 86400, "2 years" } };
 	char out[64];
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		duration_format_human(cases[i].s * NS_PER_SEC, out);
 		assert_string_equal(out, cases[i].text);
 	}
 }
 
-static void times_are_rfc3339(void **state)
+static void times_are_rfc3339(void **)
 {
-	(void)state;
 	char out[CLOCK_TEXT_MAX];
 	int64_t ns;
 	assert_int_equal(clock_parse("2026-11-20T12:59:03.437110845Z", &ns), 0);
@@ -135,9 +130,8 @@ static void times_are_rfc3339(void **state)
 	assert_int_equal(clock_parse("2026-11-20T12:59:03", &ns), MESH_E_INVALID);
 }
 
-static void ids_look_like_the_engines(void **state)
+static void ids_look_like_the_engines(void **)
 {
-	(void)state;
 	struct mesh_rng a, b;
 	char x[MESH_ID_LEN + 1], y[MESH_ID_LEN + 1];
 	mesh_rng_seed(&a, 42);
@@ -152,9 +146,8 @@ static void ids_look_like_the_engines(void **state)
 	assert_false(mesh_id_valid("0123456789ABCDEFGHIJKLMNO"));
 }
 
-static void reading_past_the_end_is_noticed_once(void **state)
+static void reading_past_the_end_is_noticed_once(void **)
 {
-	(void)state;
 	struct buf b = { 0 };
 	buf_put_u16(&b, 0x1234);
 	buf_put_varint(&b, 300);
@@ -175,9 +168,8 @@ static void reading_past_the_end_is_noticed_once(void **state)
 }
 
 /* A turn of four seconds counts as the longest allowed turn. Before and after it, the clock runs normally. */
-static void a_loops_clock_stands_still_while_the_loop_does(void **state)
+static void a_loops_clock_stands_still_while_the_loop_does(void **)
 {
-	(void)state;
 	struct turn_clock c = { .mono = 50 * NS_PER_SEC };
 	int64_t mono = c.mono;
 	for (int i = 0; i < 10; i++)
@@ -189,7 +181,7 @@ static void a_loops_clock_stands_still_while_the_loop_does(void **state)
 	assert_int_equal(turn_clock_now(&c, mono + 5), NS_PER_SEC + TURN_MAX_NS + 5);
 }
 
-static void digests_are_those_of_the_standard(void **state)
+static void digests_are_those_of_the_standard(void **)
 {
 	static const struct {
 		size_t n;
@@ -203,7 +195,6 @@ static void digests_are_those_of_the_standard(void **state)
 		     { 1000, "sha256:41edece42d63e8d9bf515a9ba6932e1c20cbc9f5a5d134645adb5db1b9737ea3" }
 	};
 	char a[1000], out[72];
-	(void)state;
 	memset(a, 'a', sizeof(a));
 	for (size_t i = 0; i < sizeof(want) / sizeof(want[0]); i++) {
 		sha256_text(a, want[i].n, out);
@@ -211,14 +202,13 @@ static void digests_are_those_of_the_standard(void **state)
 	}
 }
 
-static void base64_both_ways(void **state)
+static void base64_both_ways(void **)
 {
 	static const char *const cases[][2] = { { "", "" },        { "f", "Zg==" },   { "fo", "Zm8=" },
 		                                { "foo", "Zm9v" }, { "k=v", "az12" }, { "\xfb\xff", "+/8=" } };
 	static const char *const wrong[] = { "a", "ab", "abc", "ab=c", "ab==c", "a===", "ab\n=", "ab-_", "====" };
 	struct bytes back;
 	struct buf b = { 0 };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		size_t n = strlen(cases[i][0]);
 		CLEAN_FREE char *text = base64_dup(cases[i][0], n, false);

@@ -10,10 +10,9 @@ static_assert(CAUSE_DISK_FULL == 5 && CAUSE_MOUNT == 13 && CAUSE_AWAITS_PATH == 
                       CAUSE_DNS_RECORD == 58,
               "a new cause goes to the end");
 
-static void the_first_to_know_names_the_cause(void **state)
+static void the_first_to_know_names_the_cause(void **)
 {
 	struct mesh_err err = { 0 };
-	(void)state;
 	mesh_because(&err, CAUSE_MOUNT, mesh_wrap(&err, mesh_fail(&err, -ENOSPC, "write"), "volume data"));
 	assert_int_equal(err.cause, CAUSE_DISK_FULL);
 	mesh_because(&err, CAUSE_MOUNT, mesh_fail(&err, MESH_E_RUNTIME, "the server says: no space left on device"));
@@ -24,7 +23,7 @@ static void the_first_to_know_names_the_cause(void **state)
 	assert_int_equal(err.cause, CAUSE_NONE);
 }
 
-static void names_of_users_do_not_count_in_the_text_of_a_runtime(void **state)
+static void names_of_users_do_not_count_in_the_text_of_a_runtime(void **)
 {
 	static const struct {
 		const char *text;
@@ -42,23 +41,20 @@ static void names_of_users_do_not_count_in_the_text_of_a_runtime(void **state)
 		{ "write `mount`: No space left on device", CAUSE_DISK_FULL },
 		{ "a quote ` that never ends", CAUSE_OTHER },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
 		if (cause_of_runtime(rows[i].text) != rows[i].cause)
 			fail_msg("%s: cause %d", rows[i].text, cause_of_runtime(rows[i].text));
 }
 
-static void only_a_whole_line_of_a_child_names_a_cause(void **state)
+static void only_a_whole_line_of_a_child_names_a_cause(void **)
 {
-	(void)state;
 	assert_int_equal(cause_in_output("progress\n" CAUSE_LINE "12\nerror -1 text\n"), CAUSE_REGISTRY_ERROR);
 	assert_int_equal(cause_in_output("error -1 the registry says " CAUSE_LINE "5\n"), CAUSE_NONE);
 }
 
-static void a_subject_lasts_as_long_as_its_error(void **state)
+static void a_subject_lasts_as_long_as_its_error(void **)
 {
 	struct mesh_err err = { 0 };
-	(void)state;
 
 	mesh_wrap(&err, mesh_about(&err, "/data", mesh_fail(&err, -EIO, "read")), "mount");
 	assert_string_equal(err.subject, "/data");

@@ -23,7 +23,7 @@ static void check(enum credentials_syntax syntax, const char *text, const char *
 	assert_null(strstr(message, "k7"));
 }
 
-static void a_pasted_password_stays_whole(void **state)
+static void a_pasted_password_stays_whole(void **)
 {
 	static const char *const rows[][2] = {
 		{ "A=k7$Qm2", "k7$Qm2" },
@@ -33,7 +33,6 @@ static void a_pasted_password_stays_whole(void **state)
 		{ "\xef\xbb\xbf# a\r\n\r\n export A=k7\r\n", "k7" },
 	};
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		check(CREDENTIALS_ENV, rows[i][0], rows[i][1], NULL);
 		check(CREDENTIALS_LITERAL, rows[i][0], rows[i][1], NULL);
@@ -42,7 +41,7 @@ static void a_pasted_password_stays_whole(void **state)
 	check(CREDENTIALS_ENV_CUT, "A=k7$Qm2-x", "k7-x", "variable");
 }
 
-static void only_the_syntax_of_env_changes_a_value_and_warns(void **state)
+static void only_the_syntax_of_env_changes_a_value_and_warns(void **)
 {
 	/* The text, its value as in .env, the warning, and its literal value. */
 	static const char *const rows[][4] = {
@@ -59,16 +58,14 @@ static void only_the_syntax_of_env_changes_a_value_and_warns(void **state)
 		{ "A=k7${x", NULL, "single quotes", "k7${x" },
 	};
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		check(CREDENTIALS_ENV, rows[i][0], rows[i][1], rows[i][2]);
 		check(CREDENTIALS_LITERAL, rows[i][0], rows[i][3], NULL);
 	}
 }
 
-static void what_is_left_out_is_named(void **state)
+static void what_is_left_out_is_named(void **)
 {
-	(void)state;
 	check(CREDENTIALS_ENV, "A=k7 ", "k7", "blanks");
 	check(CREDENTIALS_LITERAL, "A=k7 ", "k7", "blanks");
 	check(CREDENTIALS_ENV, "A=x\nk7", "x", "line 2: a word without =");
@@ -76,11 +73,10 @@ static void what_is_left_out_is_named(void **state)
 	check(CREDENTIALS_ENV, "A=k7\nA=x", "x", "line 2: it replaces");
 }
 
-static void variables_cannot_fill_the_memory(void **state)
+static void variables_cannot_fill_the_memory(void **)
 {
 	CLEAN_BUF struct buf text = { 0 };
 
-	(void)state;
 	for (int i = 0; i < 64; i++)
 		buf_puts(&text, "A=x$A$A\n");
 	check(CREDENTIALS_ENV, buf_str(&text), NULL, "cannot be filled in");

@@ -25,10 +25,9 @@ static void twice_in_ten_seconds(struct md_service_spec *s)
 	s->task.restart->window = (struct opt_i64){ true, 10 * NS_PER_SEC };
 }
 
-static void restart_window(void **state)
+static void restart_window(void **)
 {
 	struct world w;
-	(void)state;
 	world_open(&w, 1);
 	world_add_service(&w, "web", 1, twice_in_ten_seconds);
 	world_run_for(&w, NS_PER_SEC);
@@ -77,10 +76,9 @@ static void update_with_failures(struct world *w, int failures)
 	world_run_for(w, 100 * NS_PER_SEC);
 }
 
-static void max_failure_ratio(void **state)
+static void max_failure_ratio(void **)
 {
 	struct world w;
-	(void)state;
 	update_with_failures(&w, 3);
 	/* The update reaches every slot. It pauses at the end, because the failed tasks are not restarted. */
 	assert_int_equal(update_state(&w, "web"), MD_UPDATE_PAUSED);
@@ -111,10 +109,9 @@ static void fail_all_of_image2(struct world *w)
 	}
 }
 
-static void failures_may_be_ignored(void **state)
+static void failures_may_be_ignored(void **)
 {
 	struct world w;
-	(void)state;
 	world_open(&w, 1);
 	world_add_service(&w, "web", 3, continues);
 	world_run_for(&w, NS_PER_SEC);
@@ -135,10 +132,9 @@ static void rolls_back_by_ones(struct md_service_spec *s)
 }
 
 /* The previous spec fails, too: the rollback pauses, and is not rolled back itself. */
-static void a_rollback_that_fails_pauses(void **state)
+static void a_rollback_that_fails_pauses(void **)
 {
 	struct world w;
-	(void)state;
 	world_open(&w, 1);
 	world_add_service(&w, "web", 3, rolls_back_by_ones);
 	world_run_for(&w, NS_PER_SEC);
@@ -166,11 +162,10 @@ static void job_of_two(struct md_service_spec *s)
 	s->task.restart->max_attempts = (struct opt_u64){ true, 2 };
 }
 
-static void a_job_gives_up_too(void **state)
+static void a_job_gives_up_too(void **)
 {
 	struct world w;
 	int ended = 0;
-	(void)state;
 	world_open(&w, 1);
 	world_add_service(&w, "web", 0, job_of_two);
 	world_run(&w);

@@ -17,23 +17,20 @@
 
 static char dir[64];
 
-static int make_dir(void **state)
+static int make_dir(void **)
 {
-	(void)state;
 	snprintf(dir, sizeof(dir), "/tmp/mesh-fs-XXXXXX");
 	return mkdtemp(dir) ? 0 : -1;
 }
 
-static int drop_dir(void **state)
+static int drop_dir(void **)
 {
-	(void)state;
 	fs_remove_tree(dir);
 	return access(dir, F_OK) ? 0 : -1;
 }
 
-static void a_file_is_replaced_whole(void **state)
+static void a_file_is_replaced_whole(void **)
 {
-	(void)state;
 	CLEAN_FREE char *path = xasprintf("%s/f", dir);
 	CLEAN_FREE char *tmp = xasprintf("%s/f.tmp", dir);
 	struct buf b = { 0 };
@@ -48,10 +45,9 @@ static void a_file_is_replaced_whole(void **state)
 	buf_fini(&b);
 }
 
-static void a_file_that_changes_often_is_whole(void **state)
+static void a_file_that_changes_often_is_whole(void **)
 {
 	static const char *const texts[] = { "first", "second, longer", "3rd", "", "the fifth" };
-	(void)state;
 	CLEAN_FREE char *path = xasprintf("%s/often", dir);
 	for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
 		struct buf b = { 0 };
@@ -62,9 +58,8 @@ static void a_file_that_changes_often_is_whole(void **state)
 	}
 }
 
-static void a_lock_waits_for_what_a_dead_process_forked(void **state)
+static void a_lock_waits_for_what_a_dead_process_forked(void **)
 {
-	(void)state;
 	CLEAN_FREE char *path = xasprintf("%s/lock", dir);
 	CLEAN_CLOSE int one = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 	CLEAN_CLOSE int two = open(path, O_RDWR | O_CLOEXEC);
@@ -80,9 +75,8 @@ static void a_lock_waits_for_what_a_dead_process_forked(void **state)
 	assert_int_equal(waitpid(child, NULL, 0), child);
 }
 
-static void a_failed_write_leaves_the_old_file(void **state)
+static void a_failed_write_leaves_the_old_file(void **)
 {
-	(void)state;
 	CLEAN_FREE char *path = xasprintf("%s/f", dir);
 	CLEAN_FREE char *tmp = xasprintf("%s/f.tmp", dir);
 	struct mesh_err err = { 0 };
@@ -96,9 +90,8 @@ static void a_failed_write_leaves_the_old_file(void **state)
 	buf_fini(&b);
 }
 
-static void reading_is_bounded_and_says_what_is_missing(void **state)
+static void reading_is_bounded_and_says_what_is_missing(void **)
 {
-	(void)state;
 	CLEAN_FREE char *path = xasprintf("%s/f", dir);
 	struct mesh_err err = { 0 };
 	struct buf b = { 0 };
@@ -112,9 +105,8 @@ static void reading_is_bounded_and_says_what_is_missing(void **state)
 	buf_fini(&b);
 }
 
-static void trees_are_made_measured_and_removed(void **state)
+static void trees_are_made_measured_and_removed(void **)
 {
-	(void)state;
 	CLEAN_FREE char *deep = xasprintf("%s/a/b/c", dir);
 	CLEAN_FREE char *file = xasprintf("%s/a/b/c/f", dir);
 	CLEAN_FREE char *top = xasprintf("%s/a", dir);
@@ -144,9 +136,8 @@ static int on_overlayfs(const char *low, const char *options, const char *merged
 	return n != 5 ? 2 : access(x, F_OK) ? 0 : 3;
 }
 
-static void files_on_overlayfs_are_seen(void **state)
+static void files_on_overlayfs_are_seen(void **)
 {
-	(void)state;
 	static const char *const dirs[] = { "low", "up", "work", "merged" };
 	for (size_t i = 0; i < ARRAY_SIZE(dirs); i++) {
 		CLEAN_FREE char *d = xasprintf("%s/%s", dir, dirs[i]);
@@ -162,9 +153,8 @@ static void files_on_overlayfs_are_seen(void **state)
 	assert_int_equal(status, 0);
 }
 
-static void paths_are_cleaned(void **state)
+static void paths_are_cleaned(void **)
 {
-	(void)state;
 	static const char *const cases[][2] = {
 		{ "", "." },
 		{ "/", "/" },

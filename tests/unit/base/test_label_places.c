@@ -4,7 +4,7 @@
 #include "base/spec/label_places.h"
 #include "tests/support/test.h"
 
-static void each_name_has_one_place(void **state)
+static void each_name_has_one_place(void **)
 {
 	static const struct {
 		const char *key;
@@ -29,7 +29,6 @@ static void each_name_has_one_place(void **state)
 		{ "mesh.managers.after", LABEL_SWARM },
 		{ "mesh.stack.version-of", LABEL_SECRET },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(t); i++) {
 		assert_int_equal(label_guards(t[i].key), t[i].guard);
 		for (enum label_place place = 0; place < LABEL_PLACE_MAX; place++) {
@@ -40,7 +39,7 @@ static void each_name_has_one_place(void **state)
 	}
 }
 
-static void texts(void **state)
+static void texts(void **)
 {
 	static const struct {
 		const char *key;
@@ -64,7 +63,6 @@ static void texts(void **state)
 		{ "mesh.size", LABEL_ELSEWHERE, NULL },
 		{ "meshed.egress", LABEL_CONTAINER, NULL },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(t); i++) {
 		CLEAN_FREE char *text = label_idle(t[i].key, t[i].place);
 		assert_string_equal(text ? text : "", t[i].text ? t[i].text : "");

@@ -3,10 +3,9 @@
 
 #include "tests/support/test.h"
 
-static void a_log_may_break_off_anywhere(void **state)
+static void a_log_may_break_off_anywhere(void **)
 {
 	static const int64_t times[] = { 1, 2, 2, 2, 3, 3 };
-	(void)state;
 	for (size_t cut = 0; cut <= 6; cut++) {
 		struct log_position p = { 0 };
 		for (size_t i = 0; i < cut; i++)
@@ -17,10 +16,9 @@ static void a_log_may_break_off_anywhere(void **state)
 	}
 }
 
-static void a_tail_may_begin_within_a_write(void **state)
+static void a_tail_may_begin_within_a_write(void **)
 {
 	struct log_position p = { .time_ns = 9, .tail = true };
-	(void)state;
 	assert_true(log_position_advance(&p, 2));
 	log_position_rewind(&p);
 	for (int i = 0; i < 3; i++)

@@ -10,7 +10,7 @@
 #define OK_TEXT(t) assert_null(prom_wrong(t))
 
 /* The checker finds each of these errors. */
-static void checker_finds(void **state)
+static void checker_finds(void **)
 {
 	static const char *const bad[] = {
 		"",
@@ -30,17 +30,15 @@ static void checker_finds(void **state)
 		"# HELP mesh_a A.\n# TYPE mesh_a gauge\nmesh_a one\n",
 		"# HELP mesh_a A.\n# TYPE mesh_a gauge\nmesh_a 1\n# HELP mesh_a A.\n# TYPE mesh_a gauge\n",
 	};
-	(void)state;
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
 		if (!prom_wrong(bad[i]))
 			fail_msg("not found wrong: %s", bad[i]);
 	OK_TEXT("# HELP mesh_a A.\n# TYPE mesh_a gauge\nmesh_a{b=\"1\"} 1\nmesh_a{b=\"2\"} 2.5\n");
 }
 
-static void labels_are_escaped(void **state)
+static void labels_are_escaped(void **)
 {
 	struct buf b = { 0 };
-	(void)state;
 	prom_family(&b, "mesh_a", "gauge", "One\nline, \\.");
 	prom_u64(&b, "mesh_a", 1, "name", "say \"hi\"\\\n", "other", NULL, PROM_END);
 	prom_f64(&b, "mesh_a", 0.25, "name", "caf\xc3\xa9 \xff", PROM_END);
@@ -51,11 +49,10 @@ static void labels_are_escaped(void **state)
 	buf_fini(&b);
 }
 
-static void times_are_a_histogram(void **state)
+static void times_are_a_histogram(void **)
 {
 	struct prom_times t = { 0 };
 	struct buf b = { 0 };
-	(void)state;
 	prom_times_add(&t, 300000);
 	prom_times_add(&t, 1000000);
 	prom_times_add(&t, 9000000000);
@@ -96,9 +93,8 @@ static void fill(struct dp_stats *s, bool handshakes)
 	*t = (struct dp_table_stats){ xstrdup("flows"), 1, 65536 };
 }
 
-static void statistics_of_a_node(void **state)
+static void statistics_of_a_node(void **)
 {
-	(void)state;
 	for (int handshakes = 0; handshakes < 2; handshakes++) {
 		struct dp_stats s = { 0 };
 		struct buf b = { 0 };
@@ -116,7 +112,7 @@ static void statistics_of_a_node(void **state)
 	}
 }
 
-static void scrape_requests(void **state)
+static void scrape_requests(void **)
 {
 	static const struct {
 		const char *text;
@@ -137,7 +133,6 @@ static void scrape_requests(void **state)
 		{ "GET /metrics\r\n\r\n", 1, SCRAPE_BAD, 0 },
 		{ "\r\n\r\n", 1, SCRAPE_BAD, 0 },
 	};
-	(void)state;
 	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
 		struct scrape_request r;
 		/* An exact copy, so that a sanitizer finds reads after the end. */

@@ -3,7 +3,7 @@
 #include "tests/support/test.h"
 #include "base/text/repository.c"
 
-static void an_address_is_shown_without_credentials(void **state)
+static void an_address_is_shown_without_credentials(void **)
 {
 	static const char *const cases[][2] = {
 		{ "/mnt/what?@", "/mnt/what?@" },
@@ -20,7 +20,6 @@ static void an_address_is_shown_without_credentials(void **state)
 		{ "rclone:far:shop", "rclone:far:shop" },
 		{ "rclone::webdav,url='https://example.org',pass=hush:shop", "rclone::webdav," MASK },
 	};
-	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		CLEAN_FREE char *shown = repository_shown(cases[i][0]);
@@ -39,7 +38,7 @@ static void assert_masked(const char *address, const char *variables, const char
 }
 
 /* A redirection or rclone may lead to a URL that the settings do not have. */
-static void a_url_keeps_its_host_and_file(void **state)
+static void a_url_keeps_its_host_and_file(void **)
 {
 	static const char *const cases[][2] = {
 		{ "Head \"http://anna:***@host:1/t%C3%B6k/?sig=a+b&c=d\\\"e/config\": refused",
@@ -48,15 +47,13 @@ static void a_url_keeps_its_host_and_file(void **state)
 		{ "Get \"https://host/data/1f?X-Amz-Signature=hush\": EOF", "Get \"https://host/" MASK "\": EOF" },
 		{ "from https://a/hush to https://b/", "from https://a/" MASK " to https://b/" },
 	};
-	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++)
 		assert_masked("rclone:far:", "", cases[i][0], cases[i][1]);
 }
 
-static void secrets_of_the_address_are_hidden_anywhere(void **state)
+static void secrets_of_the_address_are_hidden_anywhere(void **)
 {
-	(void)state;
 	assert_masked("rest:http://anna:made/upword@host/x", "",
 	              "parse \"http://anna:made/upword@host/x/\": invalid port \":made\" after host",
 	              "parse \"http://" MASK "\": invalid port \":" MASK "\" after host");
@@ -70,9 +67,8 @@ static void secrets_of_the_address_are_hidden_anywhere(void **state)
 	              "restic: repository does not exist");
 }
 
-static void values_of_secret_variables_are_hidden(void **state)
+static void values_of_secret_variables_are_hidden(void **)
 {
-	(void)state;
 	assert_masked("s3:host/shop",
 	              "AWS_SECRET_ACCESS_KEY=made/up+key\nAWS_DEFAULT_REGION=us-east-1\nB2_ACCOUNT_KEY=",
 	              "made/up+key or made%2fup%2Bkey in us-east-1", MASK " or " MASK " in us-east-1");

@@ -36,9 +36,8 @@ static struct md_service *sample(void)
 	return s;
 }
 
-static void encoding_gives_back_what_went_in(void **state)
+static void encoding_gives_back_what_went_in(void **)
 {
-	(void)state;
 	struct md_service *a = sample(), *b = sch_new(&md_service_schema);
 	struct buf buf = { 0 };
 	sch_encode(&md_service_schema, a, &buf);
@@ -54,9 +53,8 @@ static void encoding_gives_back_what_went_in(void **state)
 }
 
 /* The length of the spec takes one, two and three bytes. */
-static void inner_objects_have_their_length_before_them(void **state)
+static void inner_objects_have_their_length_before_them(void **)
 {
-	(void)state;
 	static char name[17000];
 	struct md_service s = { .spec.name = name };
 	for (size_t n = 0; n < sizeof(name) - 1; n++) {
@@ -74,9 +72,8 @@ static void inner_objects_have_their_length_before_them(void **state)
 	}
 }
 
-static void copies_are_deep_and_differences_are_seen(void **state)
+static void copies_are_deep_and_differences_are_seen(void **)
 {
-	(void)state;
 	struct md_service *a = sample(), *b = sch_dup(&md_service_schema, a);
 	assert_true(sch_equal(&md_service_schema, a, b));
 	strs_add(&b->spec.task.container->env, "C=3");
@@ -94,9 +91,8 @@ static void copies_are_deep_and_differences_are_seen(void **state)
 	sch_free(&md_service_schema, b);
 }
 
-static void label_order_means_nothing(void **state)
+static void label_order_means_nothing(void **)
 {
-	(void)state;
 	struct md_service *a = sch_new(&md_service_schema), *b = sch_new(&md_service_schema);
 	smap_set(&a->spec.labels, "x", "1");
 	smap_set(&a->spec.labels, "y", "2");
@@ -109,9 +105,8 @@ static void label_order_means_nothing(void **state)
 	sch_free(&md_service_schema, b);
 }
 
-static void every_truncation_is_refused_or_harmless(void **state)
+static void every_truncation_is_refused_or_harmless(void **)
 {
-	(void)state;
 	struct md_service *a = sample();
 	struct buf buf = { 0 };
 	sch_encode(&md_service_schema, a, &buf);
@@ -128,9 +123,8 @@ static void every_truncation_is_refused_or_harmless(void **state)
 	sch_free(&md_service_schema, a);
 }
 
-static void unknown_tags_are_skipped(void **state)
+static void unknown_tags_are_skipped(void **)
 {
-	(void)state;
 	struct buf buf = { 0 };
 	buf_put_varint(&buf, 9999 << 3 | 2);
 	buf_put_varint(&buf, 3);
@@ -159,18 +153,16 @@ static void check_tags(const struct schema *s)
 	}
 }
 
-static void tags_are_unique(void **state)
+static void tags_are_unique(void **)
 {
-	(void)state;
 	const struct schema *all[] = { &md_node_schema,   &md_service_schema, &md_task_schema,   &md_network_schema,
 		                       &md_secret_schema, &md_config_schema,  &md_cluster_schema };
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++)
 		check_tags(all[i]);
 }
 
-static void lists_are_merged_sorted_and_compared(void **state)
+static void lists_are_merged_sorted_and_compared(void **)
 {
-	(void)state;
 	CLEAN_STRS struct str_list a = { 0 }, b = { 0 };
 	strs_sort(&a);
 	strs_addf(&a, "web.%d", 2);

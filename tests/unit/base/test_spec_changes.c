@@ -18,7 +18,7 @@ static json_t *parse(const char *text)
 	return j;
 }
 
-static void changes(void **state)
+static void changes(void **)
 {
 	static const struct {
 		const char *from, *to, *changes; /* "field|from|to;" for each */
@@ -60,7 +60,6 @@ static void changes(void **state)
 		  "'Mounts':[{'Target':'/a','BindOptions':{'Propagation':'rprivate'}}]}}}",
 		  CONTAINER("'Mounts':[{'Target':'/a'}]"), "", SPEC_RESTARTS_NONE },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(t); i++) {
 		JSON_CLEAN from = parse(t[i].from);
 		JSON_CLEAN to = parse(t[i].to);

@@ -27,9 +27,8 @@ static const struct {
 	FORM("UTF-16 without a mark", "A\0=\0\xe9\0\n\0B\0=\0\x32\0\n\0"),
 };
 
-static int put_line(void *arg, const char *name, const char *value, struct mesh_err *err)
+static int put_line(void *arg, const char *name, const char *value, struct mesh_err *)
 {
-	(void)err;
 	buf_printf(arg, "%s=%s;", name, value ? value : "(unset)");
 	return 0;
 }
@@ -44,9 +43,8 @@ static int read_env(const char *text, size_t len, struct buf *out, struct str_li
 	return rc;
 }
 
-static void env_files_as_saved(void **state)
+static void env_files_as_saved(void **)
 {
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(forms); i++) {
 		struct mesh_err err = { 0 };
 		struct buf out = { 0 };
@@ -57,7 +55,7 @@ static void env_files_as_saved(void **state)
 	}
 }
 
-static void env_file_errors(void **state)
+static void env_file_errors(void **)
 {
 	static const struct {
 		const char *text, *want;
@@ -66,7 +64,6 @@ static void env_file_errors(void **state)
 		{ "A=1\n=2\n", "app.env:2: no variable name before '='" },
 		{ "A=1\nB C=2\n", "app.env:2: variable 'B C' contains whitespaces" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct mesh_err err = { 0 };
 		struct buf out = { 0 };
@@ -77,14 +74,13 @@ static void env_file_errors(void **state)
 	}
 }
 
-static void env_values_docker_compose_reads_otherwise(void **state)
+static void env_values_docker_compose_reads_otherwise(void **)
 {
 	static const char text[] = "# a comment\nA=\"x y\"\nB='z'\nC=1 # one\nD=a#b\nE=it's\nF\nG=x \n";
 	struct str_list warnings = { 0 };
 	struct mesh_err err = { 0 };
 	struct buf out = { 0 };
 
-	(void)state;
 	assert_int_equal(read_env(text, sizeof(text) - 1, &out, &warnings, &err), 0);
 	assert_string_equal(buf_str(&out), "A=\"x y\";B='z';C=1 # one;D=a#b;E=it's;F=(unset);G=x ;");
 	assert_int_equal(warnings.n, 3);
@@ -100,10 +96,8 @@ static void env_values_docker_compose_reads_otherwise(void **state)
 	buf_fini(&out);
 }
 
-static const char *no_variable(void *arg, const char *name)
+static const char *no_variable(void *, const char *)
 {
-	(void)arg;
-	(void)name;
 	return NULL;
 }
 
@@ -126,11 +120,10 @@ static void load_stack(const char *text, size_t len, struct buf *out)
 static const char stack[] =
 	"services:\n  web:\n    image: nginx\n    labels:\n      note: |\n        one\n        two\n";
 
-static void stack_files_as_saved(void **state)
+static void stack_files_as_saved(void **)
 {
 	struct buf want = { 0 }, got = { 0 }, form = { 0 };
 
-	(void)state;
 	load_stack(stack, sizeof(stack) - 1, &want);
 	assert_non_null(strstr(buf_str(&want), "nginx"));
 	for (int k = 0; k < 5; k++) {
@@ -154,7 +147,7 @@ static void stack_files_as_saved(void **state)
 	buf_fini(&form);
 }
 
-static void stack_file_mistakes(void **state)
+static void stack_file_mistakes(void **)
 {
 	static const struct {
 		const char *text, *want;
@@ -171,7 +164,6 @@ static void stack_file_mistakes(void **state)
 	};
 	struct buf got = { 0 };
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		load_stack(cases[i].text, strlen(cases[i].text), &got);
 		if (strncmp(buf_str(&got), cases[i].want, strlen(cases[i].want)))

@@ -18,7 +18,7 @@ static void assert_parts(struct url url, const char *expected)
 	assert_string_equal(buf_str(&text), expected);
 }
 
-static void every_text_has_one_split(void **state)
+static void every_text_has_one_split(void **)
 {
 	static const char *const cases[][2] = {
 		{ "", "-|-||-|" },
@@ -33,31 +33,27 @@ static void every_text_has_one_split(void **state)
 		{ "tcp://[::1", "tcp|-|[:|1|" },
 		{ "tcp://[", "tcp|-|[|-|" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		assert_parts(url_parse(cases[i][0], URL_WEB), cases[i][1]);
 		assert_parts(url_parse(cases[i][0], URL_ADDRESS), cases[i][1]);
 	}
 }
 
-static void only_the_web_has_queries_and_fragments(void **state)
+static void only_the_web_has_queries_and_fragments(void **)
 {
-	(void)state;
 	assert_parts(url_parse("http://a?b@c/d", URL_WEB), "http|-|a|-|?b@c/d");
 	assert_parts(url_parse("http://a#b@c/d", URL_WEB), "http|-|a|-|#b@c/d");
 	assert_parts(url_parse("http://a#b@c/d", URL_ADDRESS), "http|a#b|c|-|/d");
 }
 
-static void bytes_after_the_end_do_not_count(void **state)
+static void bytes_after_the_end_do_not_count(void **)
 {
-	(void)state;
 	assert_parts(url_parse_rest("a:80@b/c", strlen("a:8"), URL_WEB), "-|-|a|8|");
 	assert_parts(url_parse_rest("[a]/b://c", strlen("[a"), URL_WEB), "-|-|[a|-|");
 }
 
-static void a_scheme_matches_whole_and_in_its_case(void **state)
+static void a_scheme_matches_whole_and_in_its_case(void **)
 {
-	(void)state;
 	assert_string_equal(url_after("ssh://a", "ssh"), "a");
 	assert_null(url_after("https://a", "http"));
 	assert_null(url_after("ssh:/", "ssh"));
@@ -68,7 +64,7 @@ static void a_scheme_matches_whole_and_in_its_case(void **state)
 	assert_false(url_is_http("HTTP://a") || url_is_http("rest:http://a"));
 }
 
-static void ports_and_plain_hosts(void **state)
+static void ports_and_plain_hosts(void **)
 {
 	static const struct {
 		const char *text;
@@ -79,7 +75,6 @@ static void ports_and_plain_hosts(void **state)
 		{ "a:65535", 65535, true },   { "a:65536", -1, true }, { "a:+1", -1, true }, { "[::1]:1", 1, true },
 		{ "a:4294967376", -1, true }, { ":1", 1, false },      { "::1", 1, false },  { "[name]", -1, false },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct url url = url_parse(cases[i].text, URL_ADDRESS);
 		assert_int_equal(url_port(&url), cases[i].port);

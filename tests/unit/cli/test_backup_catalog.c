@@ -32,11 +32,10 @@ static void assert_ids(struct str_list *ids, const char *want)
 	strs_clear(ids);
 }
 
-static void only_complete_days_count(void **state)
+static void only_complete_days_count(void **)
 {
 	struct str_list ids = { 0 };
 	int64_t now;
-	(void)state;
 	add("01a", "01T03", "/cluster", "state=complete");
 	add("01b", "01T03", "/rows.tar", "volume=rows");
 	add("01c", "01T03", "/cluster", "cluster=another");
@@ -57,11 +56,10 @@ static void only_complete_days_count(void **state)
 	assert_ids(&ids, "01a 01b 02a 02b 03a 04a");
 }
 
-static void earlier_backups_fill_an_incomplete_one(void **state)
+static void earlier_backups_fill_an_incomplete_one(void **)
 {
 	CLEAN_VEC struct saved_list states = { 0 }, contents = { 0 };
 	struct str_list ids = { 0 };
-	(void)state;
 	add("01a", "01T03", "/cluster", "state=complete");
 	add("01b", "01T03", "/removed.tar", "volume=removed");
 	add("02a", "02T03", "/cluster", "state=complete");
@@ -81,10 +79,9 @@ static void earlier_backups_fill_an_incomplete_one(void **state)
 	assert_ids(&ids, "02b 02d 03c 03e");
 }
 
-static void a_tag_keeps_its_commas_and_spaces(void **state)
+static void a_tag_keeps_its_commas_and_spaces(void **)
 {
 	CLEAN_STRS struct str_list args = { 0 };
-	(void)state;
 	catalog_add_tag(&args, "label", "note=a, 100%41 ");
 	assert_null(strpbrk(args.v[0], ", "));
 	add("01a", "01T03", "/rows.tar", args.v[0] + strlen("--tag="));
@@ -103,10 +100,9 @@ static void assert_named(const struct saved_list *states, const char *from, cons
 	assert_int_equal(catalog_is_mixed(&named), mixed);
 }
 
-static void backups_of_two_clusters_are_told_apart(void **state)
+static void backups_of_two_clusters_are_told_apart(void **)
 {
 	CLEAN_VEC struct saved_list states = { 0 };
-	(void)state;
 	add("01a", "01T03", "/cluster", "state=complete");
 	add("02a", "02T03", "/cluster", "state=complete");
 	add("02b", "02T03", "/cluster", "state=complete\",\"cluster=2b");
@@ -150,9 +146,8 @@ static void assert_contents(const struct catalog *c, const char *state, const ch
 	assert_ids(&ids, want);
 }
 
-static void an_unchanged_volume_outlasts_the_backup_that_stored_it(void **state)
+static void an_unchanged_volume_outlasts_the_backup_that_stored_it(void **)
 {
-	(void)state;
 	add("01a", "01T03", "/cluster", "state=complete" PART("01T03", "files.tar") PART("01T03", "rows.tar"));
 	add("01b", "01T03", "/files.tar", "volume=files");
 	add("01c", "01T03", "/rows.tar", "volume=rows");
@@ -164,9 +159,8 @@ static void an_unchanged_volume_outlasts_the_backup_that_stored_it(void **state)
 	assert_expired(&c, "2027-01-11T03:00:00Z", 1, "01a 01c 09c");
 }
 
-static void a_volume_that_always_fails_does_not_stop_expiry(void **state)
+static void a_volume_that_always_fails_does_not_stop_expiry(void **)
 {
-	(void)state;
 	add("01a", "01T03", "/cluster", "state=complete");
 	add("01b", "01T03", "/rows.tar", "volume=rows");
 	add("02a", "02T03", "/cluster", "state=incomplete");
@@ -181,9 +175,8 @@ static void a_volume_that_always_fails_does_not_stop_expiry(void **state)
 	assert_expired(&c, "2027-01-05T03:00:00Z", 2, "03a 03b");
 }
 
-static void a_backup_that_has_lost_data_is_not_complete(void **state)
+static void a_backup_that_has_lost_data_is_not_complete(void **)
 {
-	(void)state;
 	add("01a", "01T03", "/cluster", "state=complete" PART("01T03", "rows.tar"));
 	add("01b", "01T03", "/rows.tar", "volume=rows");
 	add("02a", "02T03", "/cluster", "state=complete" PART("02T03", "rows.tar"));
@@ -205,9 +198,8 @@ static void a_backup_that_has_lost_data_is_not_complete(void **state)
 	assert_true(saved_is_complete(with_id(&repaired, "01a")));
 }
 
-static void a_copy_and_its_original_keep_each_others_backups(void **state)
+static void a_copy_and_its_original_keep_each_others_backups(void **)
 {
-	(void)state;
 	add("01a", "01T03", "/cluster", "state=complete");
 	add("02a", "02T03", "/cluster", "state=complete");
 	add("02b", "02T03", "/rows.tar", "volume=rows");
@@ -238,9 +230,8 @@ static void assert_stack(const struct catalog *c, const char *stack, const char 
 
 #define AND "\",\""
 
-static void the_list_of_a_backup_says_which_stacks_a_volume_has(void **state)
+static void the_list_of_a_backup_says_which_stacks_a_volume_has(void **)
 {
-	(void)state;
 	add("01a", "01T03", "/cluster", "state=complete");
 	add("01b", "01T03", "/rows.tar", "volume=rows" AND "stack=old");
 	add("01c", "01T03", "/deleted.tar", "volume=deleted" AND "stack=old");
@@ -256,11 +247,10 @@ static void the_list_of_a_backup_says_which_stacks_a_volume_has(void **state)
 	assert_stack(&c, "other", "");
 }
 
-static void the_backup_of_an_unfinished_restore_does_not_expire(void **state)
+static void the_backup_of_an_unfinished_restore_does_not_expire(void **)
 {
 	struct str_list ids = { 0 };
 	int64_t now;
-	(void)state;
 	add("01a", "01T03", "/cluster", "state=complete");
 	add("01b", "01T03", "/rows.tar", "volume=rows");
 	add("02a", "02T03", "/cluster", "state=complete");

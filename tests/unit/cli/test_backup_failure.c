@@ -10,9 +10,8 @@ static void assert_failure(const char *errors, const char *want, enum restic_fai
 	assert_int_equal(failure_kind(errors, sentence), kind);
 }
 
-static void the_sentence_is_restics_own(void **state)
+static void the_sentence_is_restics_own(void **)
 {
-	(void)state;
 	assert_null(failure_sentence("\n"));
 	assert_failure("Fatal: wrong password or no key found\n", "wrong password or no key found",
 	               RESTIC_FAILURE_WRONG_PASSWORD);
@@ -54,7 +53,7 @@ static void assert_check(const struct check *c, const char *verdict, enum restic
 	assert_failure(errors, want, kind);
 }
 
-static void a_failed_download_is_no_damage(void **state)
+static void a_failed_download_is_no_damage(void **)
 {
 	static const struct check checks[] = {
 		/* These are of version 0.14. */
@@ -79,13 +78,12 @@ static void a_failed_download_is_no_damage(void **state)
 		{ INDEX_RETRY, "error: error loading index 7d973424: " BUSY, INDEX_ADVICE ERRORS_FOUND },
 		{ "List(data) failed: " BUSY "\n", BUSY, MISSING "\n" ADVICE ERRORS_FOUND },
 	};
-	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(checks); i++)
 		assert_check(&checks[i], "a part of the repository cannot be read", RESTIC_FAILURE_OTHER);
 }
 
-static void wrong_or_missing_data_is_damage(void **state)
+static void wrong_or_missing_data_is_damage(void **)
 {
 	static const struct check checks[] = {
 		/* These are of version 0.14. */
@@ -104,15 +102,13 @@ static void wrong_or_missing_data_is_damage(void **state)
 		/* Where all requests have succeeded, any error is one of the data. */
 		{ "error for tree cdbfed1b:\n  ", "tree cdbfed1b: node with empty name", ERRORS_FOUND },
 	};
-	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(checks); i++)
 		assert_check(&checks[i], "repository contains errors", RESTIC_FAILURE_DAMAGED);
 }
 
-static void a_retry_has_its_reason(void **state)
+static void a_retry_has_its_reason(void **)
 {
-	(void)state;
 	CLEAN_FREE char *reason =
 		failure_retried("Save(<data/1f>) returned error, retrying after 552ms: reset\n"
 	                        "Save(<data/1f>) returned error, retrying after 1s: dial tcp: refused\n");
@@ -120,9 +116,8 @@ static void a_retry_has_its_reason(void **state)
 	assert_null(failure_retried("Save(<data/1f>) returned error, retrying after 1s\nFatal: no\n"));
 }
 
-static void only_some_retries_are_in_vain(void **state)
+static void only_some_retries_are_in_vain(void **)
 {
-	(void)state;
 	assert_true(failure_is_lasting("Remove(<snapshot/1f>) returned error, retrying after 1s: 403 Forbidden\n"));
 	assert_true(
 		failure_is_lasting("Save(<data/1f>) returned error, retrying after 1s: 507 Insufficient Storage\n"));
@@ -141,9 +136,8 @@ static void assert_cap(const char *request, const char *reason, enum restic_fail
 }
 
 /* The reasons come from B2's own API, from its S3 API, and through rclone. */
-static void only_the_cap_on_storage_is_a_full_repository(void **state)
+static void only_the_cap_on_storage_is_a_full_repository(void **)
 {
-	(void)state;
 	assert_cap("Save(<data/1f>)", "b2_upload_file: 403: Cannot upload files, storage cap exceeded.",
 	           RESTIC_FAILURE_FULL);
 	assert_cap("Save(<data/1f>)", "client.PutObject: Cannot upload files, storage cap exceeded.",

@@ -18,7 +18,7 @@ static char *parsed(const char *text, size_t n)
 	return buf_take_str(&out);
 }
 
-static void public_lists_are_read(void **state)
+static void public_lists_are_read(void **)
 {
 	static const char *const rows[][2] = {
 		{ "", "" },
@@ -38,14 +38,13 @@ static void public_lists_are_read(void **state)
 		{ "192.0.2.0/255.255.255.128\n::ffff:192.0.2.0/120", "192.0.2.0/25 192.0.2.0/24 " },
 		{ BOM "192.0.2.1\r\n" BOM "192.0.2.2\r192.0.2.3", "192.0.2.1 192.0.2.2 192.0.2.3 " },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		CLEAN_FREE char *got = parsed(rows[i][0], strlen(rows[i][0]));
 		assert_string_equal(got, rows[i][1]);
 	}
 }
 
-static void a_line_is_understood_whole_or_refused(void **state)
+static void a_line_is_understood_whole_or_refused(void **)
 {
 	static const char *const lines[] = { "192.0.2.1 192.0.2.9",
 		                             "192.0.2.1,192.0.2.9",
@@ -70,7 +69,6 @@ static void a_line_is_understood_whole_or_refused(void **state)
 		                             "{\"asn\":64500}",
 		                             "{\"cidr\":\"192.0.2.0/24\"",
 		                             "{\"cidr\":\"192.0.2.1\"}{\"cidr\":\"192.0.2.2\"}" };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(lines); i++) {
 		CLEAN_FREE char *text = xasprintf("192.0.2.1\r\n\r\n%s\r\n", lines[i]);
 		CLEAN_FREE char *got = parsed(text, strlen(text));
@@ -81,9 +79,8 @@ static void a_line_is_understood_whole_or_refused(void **state)
 	assert_non_null(strstr(got, "line 1: this is no text"));
 }
 
-static void a_range_bans_exactly_its_addresses(void **state)
+static void a_range_bans_exactly_its_addresses(void **)
 {
-	(void)state;
 	for (unsigned first = 240; first < 280; first++)
 		for (unsigned last = first; last < 280; last++) {
 			CLEAN_FREE char *text =

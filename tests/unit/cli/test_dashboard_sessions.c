@@ -5,11 +5,10 @@
 #include "control/api/access/ticket.h"
 #include "control/model/objects/cluster.h"
 
-static void a_browsers_link_is_for_its_user_and_for_a_while(void **state)
+static void a_browsers_link_is_for_its_user_and_for_a_while(void **)
 {
 	struct sessions *s = sessions_new();
 	char own[SECRET_TEXT], late[SECRET_TEXT], printed[SECRET_TEXT];
-	(void)state;
 	sessions_invite(s, 1000, 0, own);
 	sessions_invite(s, 1000, 0, late);
 	sessions_invite(s, ANY_UID, 0, printed);
@@ -23,18 +22,16 @@ static void a_browsers_link_is_for_its_user_and_for_a_while(void **state)
 	sessions_free(s);
 }
 
-static bool not_bob(void *arg, const char *ticket)
+static bool not_bob(void *, const char *ticket)
 {
-	(void)arg;
 	return !streq(ticket, "of bob");
 }
 
-static void sessions_end_with_their_user_or_their_time(void **state)
+static void sessions_end_with_their_user_or_their_time(void **)
 {
 	struct session anna = { .user = "anna", .ticket = "of anna" }, bob = { .user = "bob", .ticket = "of bob" };
 	struct session first = bob, local = { 0 }, found;
 	struct sessions *s = sessions_new();
-	(void)state;
 	sessions_open(s, &local, 0);
 	sessions_open(s, &anna, 0);
 	sessions_open(s, &first, 0);
@@ -63,14 +60,13 @@ static int check(const struct md_cluster *c, const char *text, int64_t now)
 	return rc ? rc : read_only;
 }
 
-static void a_ticket_lasts_as_long_as_its_users_certificate(void **state)
+static void a_ticket_lasts_as_long_as_its_users_certificate(void **)
 {
 	char name[] = "guest", address[] = "https://a:1";
 	uint8_t root[] = "root", key[] = "key";
 	struct md_user guest = { .name = name, .read_only = true, .expires_at = 100, .key = { key, 3 } };
 	struct md_cluster c = { .root_key = { root, 4 }, .users = { &guest, 1 } };
 	CLEAN_FREE char *text = NULL;
-	(void)state;
 	assert_int_equal(ticket_sign(&c, &(struct ticket){ .dashboard = address, .user = name }, &text, NULL), 0);
 	assert_int_equal(check(&c, text, 99), true);
 	assert_int_equal(check(&c, text, 100), MESH_E_UNAUTHORIZED);

@@ -61,9 +61,8 @@ static struct {
 	const char *driver;
 } w = { .lock = PTHREAD_MUTEX_INITIALIZER, .cond = PTHREAD_COND_INITIALIZER };
 
-static inline void on_report(void *arg, struct dp_report *r)
+static inline void on_report(void *, struct dp_report *r)
 {
-	(void)arg;
 	pthread_mutex_lock(&w.lock);
 	struct dp_report copy = *r;
 	if (r->kind == DP_HOST) {
@@ -418,9 +417,8 @@ static inline size_t own_links(bool veths_only, int *first)
 
 /* ---- setup --------------------------------------------------------------------------------------- */
 
-static inline int setup(void **state)
+static inline int setup(void **)
 {
-	(void)state;
 	if (unshare(CLONE_NEWNET | CLONE_NEWNS) < 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0)
 		return -1;
 	snprintf(w.dir, sizeof(w.dir), "/tmp/mesh-dp-XXXXXX");
@@ -441,9 +439,8 @@ static inline int setup(void **state)
 	return 0;
 }
 
-static inline int teardown(void **state)
+static inline int teardown(void **)
 {
-	(void)state;
 	if (w.dp)
 		dp_destroy(w.dp);
 	kill_ns(&w.client);
@@ -459,9 +456,8 @@ static inline int teardown(void **state)
 	return 0;
 }
 
-static inline void test_skipped(void **state)
+static inline void test_skipped(void **)
 {
-	(void)state;
 	print_message("needs root and a kernel with the features of the ebpf driver; qemu-user has no bpf()\n");
 	skip();
 }

@@ -3,7 +3,7 @@
 #include "dataplane/parts/outcomes/describe.h"
 #include "tests/support/test.h"
 
-static void only_a_call_without_a_grant_is_forbidden(void **state)
+static void only_a_call_without_a_grant_is_forbidden(void **)
 {
 	static struct node node;
 	struct dp_name_rule rule = { (char[]){ "api.example" }, 443 };
@@ -11,7 +11,6 @@ static void only_a_call_without_a_grant_is_forbidden(void **state)
 	struct dp_tnet via = { .network = { "net" } };
 	const struct dp_task task = { .service = { "web" }, .nets = { &via, 1 } };
 	struct ip_addr ip;
-	(void)state;
 
 	assert_int_equal(ip_addr_parse("192.0.2.7", &ip, NULL), 0);
 	map_put(&node.desired.services, "web/net", &web);

@@ -4,9 +4,8 @@
 #include "dataplane/drivers/driver.h"
 #include "tests/support/test.h"
 
-static void test_choice(void **state)
+static void test_choice(void **)
 {
-	(void)state;
 	static const struct {
 		const char *want;
 		int probed;
@@ -41,9 +40,8 @@ static void test_choice(void **state)
 }
 
 /* meshctl machine reads the cause from the text. */
-static void test_an_old_verifier_is_no_fault_of_the_build(void **state)
+static void test_an_old_verifier_is_no_fault_of_the_build(void **)
 {
-	(void)state;
 	static const struct {
 		const char *kernel;
 		enum cause cause;
@@ -63,9 +61,8 @@ static void test_an_old_verifier_is_no_fault_of_the_build(void **state)
 }
 
 /* The driver's text is not truncated. */
-static void test_all_is_said(void **state)
+static void test_all_is_said(void **)
 {
-	(void)state;
 	struct driver_probed probed = { .code = -EPERM, .tried = true, .kernel = "6" };
 	char why[300] = "";
 	memset(why, 'w', sizeof(why) - 1);

@@ -2,9 +2,8 @@
 /* Tasks start and stop, the data plane restarts, and in the end nothing of it is left in the kernel. */
 #include "tests/unit/dataplane/dp_inside.h"
 
-static void test_open_reports_host(void **state)
+static void test_open_reports_host(void **)
 {
-	(void)state;
 	open_or_fail();
 	struct dp_report r = wait_report(DP_HOST, NULL, 0);
 	assert_int_equal(r.code, 1);
@@ -13,9 +12,8 @@ static void test_open_reports_host(void **state)
 	assert_int_equal(own_links(false, NULL), 1); /* the vxlan device */
 }
 
-static void test_attach_before_state_waits(void **state)
+static void test_attach_before_state_waits(void **)
 {
-	(void)state;
 	dp_attach_task(w.dp, attach_of(0));
 	dp_submit(w.dp, whole_state());
 	struct dp_report r = wait_report(DP_APPLIED, NULL, 1);
@@ -29,9 +27,8 @@ static void test_attach_before_state_waits(void **state)
 	assert_int_equal(own_links(true, NULL), 4);
 }
 
-static void test_wired_inside(void **state)
+static void test_wired_inside(void **)
 {
-	(void)state;
 	for (unsigned i = 0; i < 2; i++) {
 		char ing[32], blue[32];
 		snprintf(ing, sizeof(ing), "10.77.0.%u", 11 + i);
@@ -49,9 +46,8 @@ static int ask_and_leave(void *arg)
 	return connect(fd, (struct sockaddr *)&sa, sizeof(sa)) < 0 || write(fd, "x", 1) != 1;
 }
 
-static void test_watch_listen_and_flows(void **state)
+static void test_watch_listen_and_flows(void **)
 {
-	(void)state;
 	struct dp_port port = { IPPROTO_TCP, 8080, 80 };
 	forget_reports();
 	dp_watch_listen(w.dp, task_of(0), &port, 1);
@@ -106,9 +102,8 @@ static void test_watch_listen_and_flows(void **state)
 	kill_ns(&l);
 }
 
-static void test_restart_adopts(void **state)
+static void test_restart_adopts(void **)
 {
-	(void)state;
 	int before = 0, after = 0;
 	assert_int_equal(own_links(true, &before), 4);
 	pid_t l = listen_in(w.task[0]);
@@ -137,9 +132,8 @@ static void test_restart_adopts(void **state)
 	kill_ns(&l);
 }
 
-static void test_crashed_task_is_swept(void **state)
+static void test_crashed_task_is_swept(void **)
 {
-	(void)state;
 	dp_close(w.dp);
 	kill_ns(&w.task[1]);
 	open_or_fail();
@@ -153,9 +147,8 @@ static void test_crashed_task_is_swept(void **state)
 	assert_int_equal(own_links(true, NULL), 4);
 }
 
-static void test_local_network(void **state)
+static void test_local_network(void **)
 {
-	(void)state;
 	pid_t pid = make_ns(false);
 	struct dp_attach *a = XNEW(struct dp_attach);
 	mesh_id_set(a->task.s, "alonealonealonealonealone");
@@ -174,9 +167,8 @@ static void test_local_network(void **state)
 	kill_ns(&pid);
 }
 
-static void test_bad_attach_leaves_nothing(void **state)
+static void test_bad_attach_leaves_nothing(void **)
 {
-	(void)state;
 	size_t before = own_links(true, NULL);
 	struct dp_attach *a = attach_of(0);
 	mesh_id_set(a->task.s, "wrongwrongwrongwrongwrong");
@@ -196,9 +188,8 @@ static void test_bad_attach_leaves_nothing(void **state)
 	assert_int_equal(own_links(true, NULL), before);
 }
 
-static void test_detach_leaves_nothing(void **state)
+static void test_detach_leaves_nothing(void **)
 {
-	(void)state;
 	forget_reports();
 	dp_detach_task(w.dp, task_of(1));
 	(void)wait_report(DP_DETACHED, TASKS[1], 0);
@@ -219,9 +210,8 @@ static void test_detach_leaves_nothing(void **state)
 	(void)wait_report(DP_FLOWS_ENDED, TASKS[1], 0);
 }
 
-static void test_destroy_removes_all(void **state)
+static void test_destroy_removes_all(void **)
 {
-	(void)state;
 	dp_destroy(w.dp);
 	w.dp = NULL;
 	assert_int_equal(own_links(false, NULL), 0);

@@ -2,9 +2,8 @@
 /* What the data plane gives tasks: names, connections from all directions, published ports, statistics. */
 #include "tests/unit/dataplane/dp_inside.h"
 
-static void test_two_tasks_serve(void **state)
+static void test_two_tasks_serve(void **)
 {
-	(void)state;
 	open_or_fail();
 	dp_submit(w.dp, whole_state());
 	attach_ok(attach_of(0));
@@ -12,9 +11,8 @@ static void test_two_tasks_serve(void **state)
 	dp_attach_done(w.dp);
 }
 
-static void test_names(void **state)
+static void test_names(void **)
 {
-	(void)state;
 	expect_dns(0, "web", DNS_A, false, 0, "10.77.1.2");
 	expect_dns(0, "WWW", DNS_A, false, 0, "10.77.1.2");
 	expect_dns(0, "web.blue", DNS_A, false, 0, "10.77.1.2");
@@ -26,9 +24,8 @@ static void test_names(void **state)
 	expect_dns(0, "99.1.77.10.in-addr.arpa", DNS_PTR, false, DNS_NXDOMAIN, "");
 }
 
-static void test_traffic(void **state)
+static void test_traffic(void **)
 {
-	(void)state;
 	pid_t l0 = listen_in(w.task[0]), l1 = listen_in(w.task[1]);
 	/* From task to task, directly and through the virtual address. */
 	expect_dial(w.task[0], "10.77.1.12", 80, "10.77.1.11");
@@ -41,9 +38,8 @@ static void test_traffic(void **state)
 	kill_ns(&l1);
 }
 
-static void test_host_port_is_refused(void **state)
+static void test_host_port_is_refused(void **)
 {
-	(void)state;
 	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	struct sockaddr_in sa = { .sin_family = AF_INET, .sin_port = htons(9090) };
 	forget_reports();
@@ -65,9 +61,8 @@ static void test_host_port_is_refused(void **state)
 	assert_string_equal(r.text, "");
 }
 
-static void test_draining_leaves_names(void **state)
+static void test_draining_leaves_names(void **)
 {
-	(void)state;
 	struct dp_delta *d = delta_new(false);
 	add_endpoint(d, 1, NET_BLUE, "10.77.1.12", DP_DRAINING);
 	dp_submit(w.dp, d);
@@ -81,9 +76,8 @@ static void test_draining_leaves_names(void **state)
 	expect_dns(0, "tasks.web", DNS_A, false, 0, "10.77.1.11 10.77.1.12");
 }
 
-static void test_metrics(void **state)
+static void test_metrics(void **)
 {
-	(void)state;
 	struct dp_stats s = { 0 };
 	/* dp_stats_get may return the previous figures, and there are none at first: repeat until there are some. */
 	for (int64_t end = clock_mono_ns() + WAIT_S * NS_PER_SEC; !s.tasks && clock_mono_ns() < end;) {

@@ -37,7 +37,7 @@ static char patient[96]; /* the cgroup of the clients */
  * Linux repeats a SYN after a second, and a busy machine needs longer to wake a service. Only a BPF program can change
  * that time. In this cgroup it is at least 30 s, so a client connects only by the packet that the node has held.
  */
-static int make_patient_cgroup(void **state)
+static int make_patient_cgroup(void **)
 {
 	static const struct bpf_insn program[] = {
 		{ BPF_LDX | BPF_MEM | BPF_W, BPF_REG_2, BPF_REG_1, offsetof(struct bpf_sock_ops, op), 0 },
@@ -47,7 +47,6 @@ static int make_patient_cgroup(void **state)
 		{ BPF_ALU64 | BPF_MOV | BPF_K, BPF_REG_0, 0, 0, 1 },
 		{ BPF_JMP | BPF_EXIT, 0, 0, 0, 0 },
 	};
-	(void)state;
 	snprintf(patient, sizeof(patient), "%s-clients", w.cgroup);
 	assert_int_equal(mkdir(patient, 0755), 0);
 	CLEAN_CLOSE int cgroup = open(patient, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -56,9 +55,8 @@ static int make_patient_cgroup(void **state)
 	return bpf_prog_attach(fd, cgroup, BPF_CGROUP_SOCK_OPS, BPF_F_ALLOW_MULTI);
 }
 
-static int remove_patient_cgroup(void **state)
+static int remove_patient_cgroup(void **)
 {
-	(void)state;
 	return rmdir(patient);
 }
 
@@ -98,9 +96,8 @@ static void add_six(pid_t ns, const char *device, const char *addr)
 }
 
 /* Task 0 is a client, task 1 the service's only one. */
-static void test_open(void **state)
+static void test_open(void **)
 {
-	(void)state;
 	add_six(0, "up0", NODE6);
 	add_six(w.client, "cl0", CLIENT6);
 	open_or_fail();
@@ -167,9 +164,8 @@ static int wake(size_t way)
 	return WIFEXITED(status) ? WEXITSTATUS(status) : 102;
 }
 
-static void test_woken(void **state)
+static void test_woken(void **)
 {
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(ways); i++) {
 		int rc = wake(i);
 		if (rc)
@@ -177,9 +173,8 @@ static void test_woken(void **state)
 	}
 }
 
-static void test_a_lookup_wakes(void **state)
+static void test_a_lookup_wakes(void **)
 {
-	(void)state;
 	static const int how[] = { DP_WAKE_HANDSHAKE, DP_WAKE_LOOKUP };
 	for (size_t i = 0; i < ARRAY_SIZE(how); i++) {
 		struct dp_delta *d = delta_new(false);
@@ -194,9 +189,8 @@ static void test_a_lookup_wakes(void **state)
 	}
 }
 
-static void test_close(void **state)
+static void test_close(void **)
 {
-	(void)state;
 	kill_ns(&server);
 	dp_destroy(TAKE(w.dp));
 	assert_int_equal(own_links(false, NULL), 0);

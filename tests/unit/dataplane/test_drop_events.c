@@ -15,7 +15,7 @@ static void read_counters(struct dp_stats *s, uint64_t isolated, uint64_t no_bac
 			                                             .refused = of_web };
 }
 
-static void growth_becomes_events(void **state)
+static void growth_becomes_events(void **)
 {
 	static const struct {
 		uint64_t before[3], after[3];
@@ -27,7 +27,6 @@ static void growth_becomes_events(void **state)
 		{ { 0, 0, 0 }, { 0, 3, 3 }, "3 no_backend to web;" },
 		{ { 0, 4, 4 }, { 0, 9, 6 }, "2 no_backend to web;3 no_backend to ;" },
 	};
-	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		SCH_LOCAL(dp_stats, before);
@@ -51,11 +50,10 @@ static struct dp_place place(const char *text)
 	return p;
 }
 
-static void a_filter_has_drops_between_its_sides(void **state)
+static void a_filter_has_drops_between_its_sides(void **)
 {
 	struct dp_place client = place("192.0.2.7:4000"), port = place("10.0.0.1:80"), other = place("10.0.0.1:81");
 	struct dp_filter f = { .packets = true, .protocol = IPPROTO_UDP };
-	(void)state;
 
 	vec_push(&f.to, port);
 	assert_true(dp_filter_has_drop(&f, IPPROTO_UDP, &client, &port));

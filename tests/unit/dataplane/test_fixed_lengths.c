@@ -11,9 +11,8 @@
 
 #define PORT 4790
 
-static void test_the_kernel_drops_hellos_of_other_lengths(void **state)
+static void test_the_kernel_drops_hellos_of_other_lengths(void **)
 {
-	(void)state;
 	const struct sockaddr_in to = { AF_INET, htons(PORT), { htonl(INADDR_LOOPBACK) } };
 	const size_t lengths[] = { HELLO_SIZE - 1, HELLO_SIZE + 1, HELLO_SIZE };
 	uint32_t hello[64] = { htonl(HELLO_MAGIC) };
@@ -29,9 +28,8 @@ static void test_the_kernel_drops_hellos_of_other_lengths(void **state)
 	assert_int_equal(recv(in, hello, sizeof(hello), 0), 20 + 8 + HELLO_SIZE);
 }
 
-static void test_only_the_first_option_of_an_advertisement_is_read(void **state)
+static void test_only_the_first_option_of_an_advertisement_is_read(void **)
 {
-	(void)state;
 	uint8_t advert[40] = {
 		ND_NEIGHBOR_ADVERT, [8] = 0xfd, [24] = ND_OPT_TARGET_LINKADDR, 1, 2, [32] = ND_OPT_TARGET_LINKADDR, 1, 4
 	};

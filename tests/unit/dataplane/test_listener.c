@@ -3,7 +3,7 @@
 #include "base/core/mem.h"
 #include "dataplane/state/listener.h"
 
-static void a_listener_meets_ports_on_its_addresses(void **state)
+static void a_listener_meets_ports_on_its_addresses(void **)
 {
 	static const struct {
 		const char *bound, *published;
@@ -25,7 +25,6 @@ static void a_listener_meets_ports_on_its_addresses(void **state)
 		{ "fe80::1", "2001:db8::11", false },
 	};
 	CLEAN_STRS struct str_list own = { 0 };
-	(void)state;
 	strs_add(&own, "192.0.2.11");
 	strs_add(&own, "2001:db8::11");
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {

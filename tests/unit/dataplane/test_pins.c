@@ -55,10 +55,9 @@ static void machine(const char *dir)
 	_exit(0);
 }
 
-static void test_the_next_daemon_finds_its_pins(void **state)
+static void test_the_next_daemon_finds_its_pins(void **)
 {
 	char dir[] = "/tmp/mesh-pins-XXXXXX";
-	(void)state;
 	if (geteuid() || getenv("MESH_EMULATED")) {
 		print_message("needs root and bpf(), which qemu-user lacks\n");
 		skip();

@@ -54,17 +54,15 @@ static int decode_own(void)
 	return rc;
 }
 
-static int clear(void **state)
+static int clear(void **)
 {
-	(void)state;
 	sch_clear(&refusals_schema, &all);
 	sch_clear(&refusals_window_schema, &window);
 	return 0;
 }
 
-static void a_window_counts_by_the_hour(void **state)
+static void a_window_counts_by_the_hour(void **)
 {
-	(void)state;
 	for (int i = 0; i < 200; i++)
 		add("web", 443, i * HOUR / 2);
 
@@ -79,9 +77,8 @@ static void a_window_counts_by_the_hour(void **state)
 	assert_int_equal(decode_own(), 0);
 }
 
-static void a_scan_takes_only_its_own_room(void **state)
+static void a_scan_takes_only_its_own_room(void **)
 {
-	(void)state;
 	add("web", 443, 0);
 	for (unsigned port = 1; port <= 5000; port++)
 		add("scanner", port, port);
@@ -93,10 +90,9 @@ static void a_scan_takes_only_its_own_room(void **state)
 	assert_string_equal(window.left_out.v[0].what.service, "scanner");
 }
 
-static void outside_clients_take_only_their_own_room(void **state)
+static void outside_clients_take_only_their_own_room(void **)
 {
 	char db[] = "db", to[] = "10.0.0.3", container[] = "tool";
-	(void)state;
 
 	add_as((struct refusal){ .task = container, .to_service = db, .to = to }, 0);
 	for (unsigned i = 1; i <= 1000; i++) {
@@ -109,9 +105,8 @@ static void outside_clients_take_only_their_own_room(void **state)
 	assert_true(window.left_out.v[0].what.outside);
 }
 
-static void a_full_summary_takes_from_the_largest(void **state)
+static void a_full_summary_takes_from_the_largest(void **)
 {
-	(void)state;
 	add("web", 443, 0);
 	for (unsigned i = 0; i < 40 * 100; i++) {
 		CLEAN_FREE char *service = xasprintf("s%u", i / 100);
@@ -125,9 +120,8 @@ static void a_full_summary_takes_from_the_largest(void **state)
 	assert_int_equal(decode_own(), 0);
 }
 
-static void the_oldest_caller_gives_way(void **state)
+static void the_oldest_caller_gives_way(void **)
 {
-	(void)state;
 	for (unsigned i = 0; i < REFUSALS_CALLERS_MAX + 10; i++) {
 		CLEAN_FREE char *service = xasprintf("s%u", i);
 		add(service, 80, i);
@@ -139,10 +133,9 @@ static void the_oldest_caller_gives_way(void **state)
 	assert_null(window.left_out.v[0].what.service);
 }
 
-static void a_row_keeps_its_name_when_the_resolver_forgets_it(void **state)
+static void a_row_keeps_its_name_when_the_resolver_forgets_it(void **)
 {
 	char to[] = "192.0.2.7", one[] = "a.example", other[] = "b.example";
-	(void)state;
 
 	add_as((struct refusal){ .to = to, .host = one }, 0);
 	add_as((struct refusal){ .to = to }, 1);
@@ -154,9 +147,8 @@ static void a_row_keeps_its_name_when_the_resolver_forgets_it(void **state)
 	assert_int_equal(window.refusals.v[0].span.packets, 2);
 }
 
-static void old_refusals_are_forgotten(void **state)
+static void old_refusals_are_forgotten(void **)
 {
-	(void)state;
 	add("old", 80, 0);
 	add("web", 80, 0);
 	add("web", 80, 2 * HOUR);
@@ -167,9 +159,8 @@ static void old_refusals_are_forgotten(void **state)
 	assert_int_equal(look(0), 1);
 }
 
-static void a_file_beyond_a_limit_is_refused(void **state)
+static void a_file_beyond_a_limit_is_refused(void **)
 {
-	(void)state;
 	add("web", 80, 0);
 	while (all.callers.v[0].rows.n <= REFUSALS_CALLER_ROWS_MAX)
 		LIST_ADD(&all.callers.v[0].rows)->what.port = 1;

@@ -195,9 +195,8 @@ static void expect_rest(struct world *w, int renewed)
 	}
 }
 
-static void all_get_new_keys_together(void **state)
+static void all_get_new_keys_together(void **)
 {
-	(void)state;
 	struct world w;
 	begin(&w, "one is due", 4, 1);
 	run(&w, 20);
@@ -208,9 +207,8 @@ static void all_get_new_keys_together(void **state)
 	expect_rest(&w, 1);
 }
 
-static void a_stopped_daemon_is_waited_for(void **state)
+static void a_stopped_daemon_is_waited_for(void **)
 {
-	(void)state;
 	struct world w;
 	begin(&w, "a daemon is stopped", 3, 2);
 	run(&w, 20);
@@ -226,9 +224,8 @@ static void a_stopped_daemon_is_waited_for(void **state)
 	expect_rest(&w, 1);
 }
 
-static void a_dead_machine_is_not(void **state)
+static void a_dead_machine_is_not(void **)
 {
-	(void)state;
 	struct world w;
 	begin(&w, "a machine is dead", 3, 3);
 	run(&w, 20);
@@ -244,9 +241,8 @@ static void a_dead_machine_is_not(void **state)
 }
 
 /* At each of its steps a daemon stops for a while; the devices and their keys stay. */
-static void a_crash_at_any_step(void **state)
+static void a_crash_at_any_step(void **)
 {
-	(void)state;
 	for (int step = REKEY_READY; step < REKEY_STEP_MAX; step++)
 		for (int pause = 1; pause < 400; pause += 133) {
 			struct world w;
@@ -291,9 +287,8 @@ static void trouble(struct world *w)
 	}
 }
 
-static void random_trouble(void **state)
+static void random_trouble(void **)
 {
-	(void)state;
 	for (uint64_t seed = 1; seed <= 200; seed++) {
 		struct world w;
 		char why[32];
@@ -319,9 +314,8 @@ static void random_trouble(void **state)
 	}
 }
 
-static void keys_have_a_lifetime(void **state)
+static void keys_have_a_lifetime(void **)
 {
-	(void)state;
 	struct rekey r = { .made = 1000 };
 	assert_false(rekey_due(&r, 0, 7, INT64_MAX));
 	assert_false(rekey_due(&r, 100, 0, 1099));

@@ -9,9 +9,8 @@
 #include "dataplane/netlink/reserve.h"
 #include "tests/support/test.h"
 
-static void test_text(void **state)
+static void test_text(void **)
 {
-	(void)state;
 	static const char *const same[] = { "", "1", "65535", "8080,9000-9010", "0-65535", "1,3,5-7" };
 	static const char *const bad[] = { "x", "1,x", "70000", "9-8", "-5", "5-", "1;2", " 1" };
 	struct port_set s;
@@ -33,9 +32,8 @@ static void expect(const char *want)
 	assert_string_equal(text, want);
 }
 
-static void test_apply_keeps_what_others_reserved(void **state)
+static void test_apply_keeps_what_others_reserved(void **)
 {
-	(void)state;
 	struct port_set ours = { 0 }, want = { 0 };
 	if (unshare(CLONE_NEWNET) < 0)
 		skip(); /* needs root */
@@ -61,9 +59,8 @@ static void test_apply_keeps_what_others_reserved(void **state)
 }
 
 /* The kernel writes one page at a time. */
-static void test_more_than_a_page(void **state)
+static void test_more_than_a_page(void **)
 {
-	(void)state;
 	struct port_set ours = { 0 }, want = { 0 }, have;
 	CLEAN_FREE char *text = xcalloc(1, PORT_SET_TEXT_MAX);
 	if (unshare(CLONE_NEWNET) < 0)
@@ -100,9 +97,8 @@ static void check_sources(const struct port_set *published, size_t n)
 	vec_fini(&r);
 }
 
-static void test_sources(void **state)
+static void test_sources(void **)
 {
-	(void)state;
 	struct port_set s = { 0 };
 	check_sources(&s, 0); /* no published ports */
 	port_set_add(&s, 53);
@@ -148,10 +144,9 @@ static const char *chosen(const char *theirs, const char *ours, char out[IP_ADDR
 	return ip_addr_format(&n.gateway, out);
 }
 
-static void test_local_addresses(void **state)
+static void test_local_addresses(void **)
 {
 	char text[IP_ADDR_TEXT_MAX];
-	(void)state;
 	assert_string_equal(chosen("0.0.0.0/0 172.17.0.0/16", "", text), "172.18.0.1");
 	assert_string_equal(chosen("172.18.0.0/16", "", text), "172.16.240.1"); /* a bridge of dockerd */
 	assert_string_equal(chosen("172.18.7.0/24", "", text), "172.16.240.1");

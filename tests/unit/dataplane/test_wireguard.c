@@ -31,9 +31,8 @@ static const char *diff(const struct wg_peers *have, const struct wg_peers *want
 	return out;
 }
 
-static void peers_follow_the_nodes(void **state)
+static void peers_follow_the_nodes(void **)
 {
-	(void)state;
 	struct wg_peer a = peer(1, 11, 4790), b = peer(2, 12, 4790), b2 = peer(3, 12, 4790), moved = peer(2, 13, 4790),
 		       other_port = peer(1, 11, 4791);
 	struct wg_peer old[] = { a, b }, rebooted[] = { a, b2 }, away[] = { a, moved }, ports[] = { other_port, b };
@@ -91,9 +90,8 @@ static void look(const struct desired *s, struct wg_peers *out)
 		wireguard_want(s, 0, 4790, out);
 }
 
-static void a_node_that_takes_clients_in_needs_peers(void **state)
+static void a_node_that_takes_clients_in_needs_peers(void **)
 {
-	(void)state;
 	struct desired s = { 0 };
 	struct wg_peers want = { 0 };
 	struct dp_delta *d = snapshot_for("n1");
@@ -117,9 +115,8 @@ static void a_node_that_takes_clients_in_needs_peers(void **state)
 	desired_fini(&s);
 }
 
-static void only_an_encrypted_network_needs_peers(void **state)
+static void only_an_encrypted_network_needs_peers(void **)
 {
-	(void)state;
 	struct desired s = { 0 };
 	struct wg_peers want = { 0 };
 	struct dp_delta *d = snapshot_for("n1");
@@ -212,9 +209,8 @@ static void read_device(struct wg_peer p, const void *at, size_t size)
 	vec_fini(&d.peers);
 }
 
-static void a_device_is_read(void **state)
+static void a_device_is_read(void **)
 {
-	(void)state;
 	struct wg_peer p = peer(7, 12, 4790);
 	struct sockaddr_in four = { .sin_family = AF_INET, .sin_port = htons(4790) };
 	struct sockaddr_in6 six = { .sin6_family = AF_INET6, .sin6_port = htons(4790) };

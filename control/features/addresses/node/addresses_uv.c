@@ -75,11 +75,10 @@ static char *failure_text(const struct entry *e, int code, struct buf *errout)
 	return xasprintf("%s: exit status %d%s%.200s", verb, code, *said ? ": " : "", said);
 }
 
-static void on_called(void *arg, int code, struct buf *out, struct buf *errout)
+static void on_called(void *arg, int code, struct buf *, struct buf *errout)
 {
 	struct entry *e = arg;
 	struct addresses *a = e->all;
-	(void)out;
 	e->call = NULL;
 	free(e->error);
 	e->error = code ? failure_text(e, code, errout) : NULL;

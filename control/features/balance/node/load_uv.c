@@ -125,10 +125,9 @@ static void free_when_done(struct meters *all)
 	free(all);
 }
 
-static void on_worked(struct work *w, int status)
+static void on_worked(struct work *w, int)
 {
 	struct meters *all = CONTAINER_OF(w, struct meters, work);
-	(void)status;
 	all->working = false;
 	free_when_done(all);
 }

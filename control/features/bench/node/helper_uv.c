@@ -15,11 +15,10 @@ struct bench_helper {
 	void *arg;
 };
 
-static void on_readable(uv_poll_t *poll, int status, int events)
+static void on_readable(uv_poll_t *poll, int status, int)
 {
 	struct bench_helper *h = CONTAINER_OF(poll, struct bench_helper, poll);
 	struct bench_answer message, answer;
-	(void)events;
 
 	ssize_t n = status ? status : channel_receive(h->process.channel, &message, sizeof(message), NULL);
 	if (n == -EAGAIN)

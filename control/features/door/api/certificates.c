@@ -91,9 +91,8 @@ void api_mesh_certificate_root(struct req *r)
 	req_reply_close(r, 200, &w);
 }
 
-static int rotate(struct req *r, struct store_tx *tx, struct mesh_err *err)
+static int rotate(struct req *, struct store_tx *tx, struct mesh_err *err)
 {
-	(void)r;
 	return certs_rotate(tx, err);
 }
 

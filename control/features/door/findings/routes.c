@@ -264,10 +264,9 @@ static size_t tell_ways_in(struct inquiry *q)
 	return told;
 }
 
-static void of_cluster(const struct store *s, int64_t now, struct findings *out)
+static void of_cluster(const struct store *s, int64_t, struct findings *out)
 {
 	SCH_LOCAL(route_list, l);
-	(void)now;
 
 	route_list_all(s, &l);
 	LIST_EACH(&l.problems, const struct route_problem, p)

@@ -68,10 +68,9 @@ static void poll_soon(struct door_process *p)
 		schedule(p);
 }
 
-static void on_polled(void *arg, const struct mesh_err *err, const struct door_command *refused)
+static void on_polled(void *arg, const struct mesh_err *err, const struct door_command *)
 {
 	struct door_process *p = arg;
-	(void)refused;
 
 	if (err || p->finished) {
 		drop(p);
@@ -103,10 +102,9 @@ static void on_detailed(void *arg, const struct mesh_err *err, const struct door
 		door_runtime_run(p->runtime, &p->closings, (struct door_runtime_calls){ .done = on_polled });
 }
 
-static void on_detail(void *arg, size_t index, const char *text, size_t n)
+static void on_detail(void *arg, size_t, const char *text, size_t n)
 {
 	struct door_process *p = arg;
-	(void)index;
 	door_plan_passed_on(p->owner->want, text, n, &p->closings);
 }
 

@@ -189,10 +189,9 @@ unsigned door_proxy_major(const struct door_proxy *p)
 	return p ? p->major : 0;
 }
 
-static void on_round_answered(void *arg, const struct mesh_err *err, const struct door_command *refused)
+static void on_round_answered(void *arg, const struct mesh_err *err, const struct door_command *)
 {
 	struct door_proxy *p = arg;
-	(void)refused;
 
 	if (err && p->write_err.code) {
 		retry_later(p, p->write_err.msg);
@@ -276,10 +275,9 @@ static void begin_round(struct door_proxy *p)
 }
 
 /* After a failure HAProxy closes idle connections by itself, within seconds. */
-static void on_swept(void *arg, const struct mesh_err *err, const struct door_command *refused)
+static void on_swept(void *arg, const struct mesh_err *err, const struct door_command *)
 {
 	struct door_proxy *p = arg;
-	(void)refused;
 
 	if ((!err && p->sweep_again) || has_checks(p))
 		p->sweep_ms = backoff_ms(p->sweep_ms, SWEEP_MIN_MS, SWEEP_MAX_MS);

@@ -54,10 +54,9 @@ static void on_timeout(uv_timer_t *t)
 }
 
 /* A write that fails shows as the end of the input, or as a timeout. */
-static void on_written(uv_write_t *req, int status)
+static void on_written(uv_write_t *req, int)
 {
 	CLEAN_FREE struct write *w = CONTAINER_OF(req, struct write, req);
-	(void)status;
 	buf_fini_secret(&w->text);
 }
 
@@ -168,17 +167,15 @@ static void take_answers(struct door_runtime *r)
 	r->searched = r->in.len > strlen(PROMPT) ? r->in.len - strlen(PROMPT) : 0;
 }
 
-static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *b)
+static void on_alloc(uv_handle_t *h, size_t, uv_buf_t *b)
 {
 	struct door_runtime *r = h->data;
-	(void)suggested;
 	*b = uv_buf_init((char *)buf_reserve(&r->in, READ_BYTES), READ_BYTES);
 }
 
-static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
+static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *)
 {
 	struct door_runtime *r = s->data;
-	(void)b;
 
 	if (n < 0 || r->in.len > ANSWER_MAX_BYTES) {
 		uv_read_stop(s);

@@ -49,9 +49,8 @@ static void write_access_log(struct requests *r)
 		buf_fini(&r->tally.access);
 }
 
-static void add_share(void *arg, const char *service, const char *task, uint32_t percent)
+static void add_share(void *arg, const char *, const char *task, uint32_t percent)
 {
-	(void)service;
 	map_put(arg, task, (void *)(uintptr_t)percent);
 }
 
@@ -114,11 +113,9 @@ static void on_read_timer(uv_timer_t *t)
 	uv_poll_start(&r->poll, UV_READABLE, on_readable);
 }
 
-static void on_readable(uv_poll_t *p, int status, int events)
+static void on_readable(uv_poll_t *p, int, int)
 {
 	struct requests *r = p->data;
-	(void)status;
-	(void)events;
 
 	uv_poll_stop(p);
 	uv_timer_start(&r->read_timer, on_read_timer, READ_EVERY_MS, READ_EVERY_MS);

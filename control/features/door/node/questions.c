@@ -90,9 +90,8 @@ int door_hook_ask_route(void *self, const char *route)
 	return MAX(fd, 0);
 }
 
-int door_hook_route_answer(void *self, int fd)
+int door_hook_route_answer(void *, int fd)
 {
-	(void)self;
 	int rc = door_probe_route_result(fd);
 	return rc < 0 ? rc : 1;
 }

@@ -149,11 +149,10 @@ static void take_message(struct supervisor *s, char *message)
 			s->fn(s->arg, (enum supervisor_event)i, message ? message : "");
 }
 
-static void on_readable(uv_poll_t *p, int status, int events)
+static void on_readable(uv_poll_t *p, int status, int)
 {
 	struct supervisor *s = CONTAINER_OF(p, struct supervisor, poll);
 	char message[DOOR_MESSAGE_MAX + 1];
-	(void)events;
 
 	ssize_t n = status < 0 ? 0 : recv(s->fd, message, DOOR_MESSAGE_MAX, 0);
 	if (n > 0) {

@@ -83,9 +83,8 @@ static void serving_end(struct serving *v, int code, const struct mesh_err *err)
 	serving_free(v);
 }
 
-static void on_head(void *arg, const struct agent_files_head *h)
+static void on_head(void *, const struct agent_files_head *)
 {
-	(void)arg, (void)h;
 }
 
 /* Drops bytes that the other node has. Returns their number, or n if it has ended the call. */

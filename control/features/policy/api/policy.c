@@ -13,11 +13,10 @@ static void write_strs(struct jw *w, const char *key, const struct str_list *l)
 	jw_kstrs(w, key, l);
 }
 
-static void write_row(struct jw *w, const struct store *s, const void *service, uint64_t how)
+static void write_row(struct jw *w, const struct store *s, const void *service, uint64_t)
 {
 	const struct md_service *svc = service;
 	struct policy_row r;
-	(void)how;
 	policy_row(s, svc, &r);
 	jw_open(w, '{');
 	jw_kstr(w, "ID", svc->meta.id);

@@ -194,10 +194,9 @@ static void systemctl(struct request *q, const char *const *argv, child_done don
 	q->child = child_run(q->part->env->loop, &spec);
 }
 
-static void on_ordered(void *arg, int code, struct buf *out, struct buf *errout)
+static void on_ordered(void *arg, int code, struct buf *, struct buf *errout)
 {
 	struct request *q = arg;
-	(void)out;
 
 	/* The shutdown may end systemctl by a signal, which is no failure. */
 	CLEAN_FREE char *refusal = NULL;
@@ -209,10 +208,9 @@ static void on_ordered(void *arg, int code, struct buf *out, struct buf *errout)
 	answer(q, refusal);
 }
 
-static void on_checked(void *arg, int code, struct buf *out, struct buf *errout)
+static void on_checked(void *arg, int code, struct buf *out, struct buf *)
 {
 	struct request *q = arg;
-	(void)errout;
 
 	if (q->call && code < 0) {
 		rpc_fail(TAKE(q->call), code, "systemctl does not answer");

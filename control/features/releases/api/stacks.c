@@ -116,9 +116,8 @@ static void api_mesh_stack_source(struct req *r)
 	req_reply_json(r, 200, &w);
 }
 
-static int build_remove(struct req *r, struct store_tx *tx, struct mesh_err *err)
+static int build_remove(struct req *r, struct store_tx *tx, struct mesh_err *)
 {
-	(void)err;
 	releases_forget(tx, r->arg[0]);
 	stack_tell(tx, r->arg[0], STACK_REMOVED);
 	return 0;

@@ -297,11 +297,10 @@ static void write_binds(struct jw *w, const struct listing *l)
 }
 
 /* A node that does not answer is listed with what it reported last. */
-static void write_list(struct jw *w, const struct store *s, const struct map *records, const struct map *errors)
+static void write_list(struct jw *w, const struct store *s, const struct map *records, const struct map *)
 {
 	const struct md_backup *backup = store_get(s, STORE_BACKUP, MD_BACKUP_ID);
 	struct listing l = { .s = s };
-	(void)errors;
 	listing_open(&l, records);
 
 	jw_open(w, '{');

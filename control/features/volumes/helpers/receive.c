@@ -147,10 +147,8 @@ static void punch_hole(int fd, struct message_range r)
 	}
 }
 
-static void on_verified(void *arg, const struct block *b)
+static void on_verified(void *, const struct block *)
 {
-	(void)arg;
-	(void)b;
 	report_progress();
 }
 

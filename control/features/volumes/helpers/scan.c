@@ -35,9 +35,8 @@ static void append(const void *p, size_t n)
 	scan.len += n;
 }
 
-static void on_block(void *arg, const struct block *b)
+static void on_block(void *, const struct block *b)
 {
-	(void)arg;
 	scan.bytes += b->n;
 	if (!b->zeros)
 		append(&b->hash, sizeof(b->hash));

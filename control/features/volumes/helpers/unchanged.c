@@ -80,9 +80,8 @@ static void search_on_all_cores(struct search *s)
 }
 
 /* The signal comes only in index_hash, which holds no lock of the C library. */
-static void on_bus_error(int sig)
+static void on_bus_error(int)
 {
-	(void)sig;
 	tree_stop(VOLUME_EXIT_CHANGED, "%.300s: it has shrunk or become unreadable while it was read", tree_path());
 }
 

@@ -111,10 +111,8 @@ static void set_xattrs(const struct tar_entry *e, const char *path)
 	}
 }
 
-static void check_room(const char *path, int64_t offset, int64_t size)
+static void check_room(const char *, int64_t, int64_t size)
 {
-	(void)path;
-	(void)offset;
 	tree_check_room(top, (uint64_t)size);
 }
 

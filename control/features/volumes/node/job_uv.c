@@ -37,12 +37,10 @@ static int code_of(int status)
 	}
 }
 
-static void on_done(void *arg, int status, struct buf *out, struct buf *errout)
+static void on_done(void *arg, int status, struct buf *, struct buf *)
 {
 	CLEAN_FREE struct volume_job *j = arg;
 	struct mesh_err err = { 0 };
-	(void)out;
-	(void)errout;
 
 	if (status == UV_ECANCELED) {
 		(void)mesh_fail(&err, MESH_E_CLOSED, "the node's daemon stops");

@@ -19,19 +19,13 @@ static void last_pass_free(struct last_pass *p)
 	free(p);
 }
 
-static void on_frame(void *arg, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
+static void on_frame(void *, uint16_t, uint32_t, const uint8_t *, size_t)
 {
-	(void)arg;
-	(void)type;
-	(void)stream;
-	(void)p;
-	(void)n;
 }
 
-static void on_end(void *arg, enum rpc_dial_state state, const struct mesh_err *err)
+static void on_end(void *arg, enum rpc_dial_state, const struct mesh_err *err)
 {
 	struct last_pass *p = arg;
-	(void)state;
 
 	if (err->code)
 		log_warn("a standby lacks the last writes volume=%s reason=\"%s\"", p->volume,

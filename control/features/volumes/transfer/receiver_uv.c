@@ -323,10 +323,9 @@ static bool may_call_again(const struct receiver *r)
 	return r->state == CALLING && uv_now(r->t->env.loop) - r->calling_since < CALLING_MS;
 }
 
-static void on_frame(void *arg, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
+static void on_frame(void *arg, uint16_t type, uint32_t, const uint8_t *p, size_t n)
 {
 	struct receiver *r = arg;
-	(void)stream;
 
 	if (type == NET_CALL && r->state == CALLING)
 		receive_meta(r, p, n);

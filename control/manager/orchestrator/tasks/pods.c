@@ -44,15 +44,13 @@ static void each_mate(struct orch *orch, const struct md_task *t, mate_fn fn, vo
 	}
 }
 
-static void take_node(struct orch *orch, const struct md_task *mate, void *arg)
+static void take_node(struct orch *, const struct md_task *mate, void *arg)
 {
-	(void)orch;
 	mesh_id_set(((node_id *)arg)->s, mate->node.s);
 }
 
-static void set_moving(struct orch *orch, const struct md_task *mate, void *arg)
+static void set_moving(struct orch *orch, const struct md_task *mate, void *)
 {
-	(void)arg;
 	orch_edit_task(orch, mate->meta.id)->replacement = MD_REPLACEMENT_MOVE;
 	orch_dirty(orch, mate->service.s);
 }
@@ -231,9 +229,8 @@ bool pod_may_start(struct orch *orch, const struct md_service *s, const struct s
 	return true;
 }
 
-static void note_down(struct orch *orch, const struct md_task *mate, void *up)
+static void note_down(struct orch *, const struct md_task *mate, void *up)
 {
-	(void)orch;
 	*(bool *)up &= task_up(mate);
 }
 

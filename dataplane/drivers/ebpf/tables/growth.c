@@ -190,11 +190,8 @@ static bool review_tables(struct growth *g, bool all, bool quiet)
 	return ok;
 }
 
-static int on_wake(void *arg, void *data, size_t n)
+static int on_wake(void *, void *, size_t)
 {
-	(void)arg;
-	(void)data;
-	(void)n;
 	return 0;
 }
 

@@ -159,10 +159,8 @@ void lru_purge_datagrams(struct ebpf *e, const struct abi_addr *task)
 
 /* ---- occupancy ---- */
 
-static void on_any(void *arg, const void *key, const void *value)
+static void on_any(void *arg, const void *, const void *)
 {
-	(void)key;
-	(void)value;
 	++*(uint64_t *)arg;
 }
 

@@ -15,9 +15,8 @@ static const char *name_of(const char *text)
 }
 
 /* Nodes of several releases work together, so these never change. */
-static void test_fixed(void **state)
+static void test_fixed(void **)
 {
-	(void)state;
 	assert_string_equal(name_of("10.0.0.1"), "10.0.0.1");
 	assert_string_equal(name_of("fd00::1"), "240.191.89.217");
 	assert_string_equal(name_of("2001:db8:1:2:211:22ff:fe33:4455"), "240.185.17.105");
@@ -27,10 +26,9 @@ static void test_fixed(void **state)
 }
 
 /* Each address has another last bit, so the name of each must differ in the same bit. */
-static void test_neighbours(void **state)
+static void test_neighbours(void **)
 {
 	struct ip_addr a, first;
-	(void)state;
 	assert_int_equal(ip_addr_parse("fd00:1:2:3::", &a, NULL), 0);
 	first = underlay_name(&a);
 	assert_int_equal(first.b[12] & 0xf8, 0xf0);

@@ -12,15 +12,14 @@ static void assert_name(const char *path, const char *expected)
 }
 
 /* Stores and backups have these names, so they must never change. */
-static void all_spellings_of_a_path_have_one_name(void **state)
+static void all_spellings_of_a_path_have_one_name(void **)
 {
-	(void)state;
 	assert_name("/srv/shop/data", "data.folder-85208f917e73");
 	assert_name("/srv//shop/./x/../data/", "data.folder-85208f917e73");
 	assert_name("/srv/blog/data", "data.folder-e78b7972ffa6");
 }
 
-static void each_name_is_valid_for_a_volume(void **state)
+static void each_name_is_valid_for_a_volume(void **)
 {
 	static const char *const cases[][2] = {
 		{ "/", "files." },
@@ -30,7 +29,6 @@ static void each_name_is_valid_for_a_volume(void **state)
 		{ "/a/b.folder-0123456789ab", "bfolder-0123456789ab." },
 		{ "/0123456789012345678901234567890123456789cut", "0123456789012345678901234567890123456789." },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		CLEAN_FREE char *name = folder_name(cases[i][0]);
 		if (!starts_with(name, cases[i][1]) || !folder_is_name(name))
@@ -38,7 +36,7 @@ static void each_name_is_valid_for_a_volume(void **state)
 	}
 }
 
-static void other_names_are_no_folders(void **state)
+static void other_names_are_no_folders(void **)
 {
 	static const char *const names[] = {
 		NULL,
@@ -49,16 +47,14 @@ static void other_names_are_no_folders(void **state)
 		"a.folder-0123456789abc",
 		"a.folder-0123456789AB",
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(names); i++)
 		assert_false(folder_is_name(names[i]));
 }
 
-static void only_an_absolute_path_stands_for_a_folder(void **state)
+static void only_an_absolute_path_stands_for_a_folder(void **)
 {
 	CLEAN_FREE char *of_path = folder_name_or_word("/srv/shop/data");
 	CLEAN_FREE char *of_word = folder_name_or_word("data");
-	(void)state;
 	assert_string_equal(of_path, "data.folder-85208f917e73");
 	assert_string_equal(of_word, "data");
 }

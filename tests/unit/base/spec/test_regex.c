@@ -16,7 +16,7 @@ static bool is_admitted(const char *option, const char *value)
 	return !door_budget_check(&labels, NULL, NULL);
 }
 
-static void usual_expressions_are_admitted(void **state)
+static void usual_expressions_are_admitted(void **)
 {
 	static const char *const rows[][2] = {
 		{ "match.header.Cookie", ".*beta=true.*" },
@@ -32,13 +32,12 @@ static void usual_expressions_are_admitted(void **state)
 		{ "redirect", "https://new.test/" },
 		{ "rewrite.1", "([^/]+)\\.html$ $1" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
 		if (!is_admitted(rows[i][0], rows[i][1]))
 			fail_msg("%s", rows[i][1]);
 }
 
-static void those_that_fail_ordinary_visitors_are_refused(void **state)
+static void those_that_fail_ordinary_visitors_are_refused(void **)
 {
 	static const char *const rows[][2] = {
 		{ "match.header.cookie", ".*a.*beta=true" },
@@ -48,7 +47,6 @@ static void those_that_fail_ordinary_visitors_are_refused(void **state)
 		{ "match.path", "^/(\\w|[a-f0-9])+!" },
 		{ "redirect.old", "^https://shop\\.test/(.*)(.*)!$ /x" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
 		if (is_admitted(rows[i][0], rows[i][1]))
 			fail_msg("%s", rows[i][1]);
@@ -96,10 +94,9 @@ static void put_match(struct buf *out, const char *pattern, const char *subject,
 	pcre2_code_free(code);
 }
 
-static void an_expression_finds_what_it_would_as_it_was_written(void **state)
+static void an_expression_finds_what_it_would_as_it_was_written(void **)
 {
 	unsigned guarded = 0;
-	(void)state;
 	for (int round = 0; round < 5000; round++) {
 		CLEAN_BUF struct buf text = { 0 };
 		CLEAN_REGEX struct door_regex r = { 0 };

@@ -29,9 +29,8 @@ static MESH_PRINTF(1, 2) json_t *parse(const char *fmt, ...)
 		assert_string_equal(got, want);                                                                        \
 	} while (0)
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	swarm = parse("{'Services':[{'ID':'s','Spec':{'Name':'db','Mode':{'Replicated':{'Replicas':1}}}}]}");
 	db = json_array_get(jo(swarm, "Services"), 0);
 	SET(db, "Spec." SPEC_IMAGE, "'pg'");
@@ -45,9 +44,8 @@ static int setup(void **state)
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	json_decref(swarm);
 	json_decref(TAKE(made));
 	return 0;
@@ -86,9 +84,8 @@ static void assert_says(const char *list, const char *part)
 		fail_msg("'%s' is not in: %s", part, all);
 }
 
-static void the_copy_that_was_used_last_comes_along(void **state)
+static void the_copy_that_was_used_last_comes_along(void **)
 {
-	(void)state;
 	PUSH(db, "Spec." SPEC_MOUNTS, "{'Source':'rows'}");
 	ran("b", 1, "exited", "rows");
 	ran("a", 1, "exited", "rows");
@@ -103,9 +100,8 @@ static void the_copy_that_was_used_last_comes_along(void **state)
 	assert_joined(jo(made, "Errors"), "", "");
 }
 
-static void replicas_stay_on_the_nodes_with_a_copy(void **state)
+static void replicas_stay_on_the_nodes_with_a_copy(void **)
 {
-	(void)state;
 	PUSH(db, "Spec." SPEC_MOUNTS, "{'Source':'rows'}");
 	SET(db, "Spec." SPEC_REPLICAS, "2");
 	ran("a", 1, "running", "rows");
@@ -113,9 +109,8 @@ static void replicas_stay_on_the_nodes_with_a_copy(void **state)
 	assert_joined(planned("Spec." SPEC_CONSTRAINTS), "", "node.hostname!=b");
 }
 
-static void only_binds_with_data_pin(void **state)
+static void only_binds_with_data_pin(void **)
 {
-	(void)state;
 	ran("b", 1, "running", "share");
 	SET(json_array_get(jo(on("b"), "Volumes"), 0), "Options", "{'device':'//nas/x','o':'password=hidden'}");
 	SET(db, "Spec." SPEC_MOUNTS,
@@ -129,9 +124,8 @@ static void only_binds_with_data_pin(void **state)
 	assert_joined(planned("Spec." SPEC_CONSTRAINTS), "", "node.hostname==b");
 }
 
-static void slots_with_a_gap(void **state)
+static void slots_with_a_gap(void **)
 {
-	(void)state;
 	SET(db, "Spec." SPEC_REPLICAS, "2");
 	ran("a", 3, "running", RANDOM);
 	ran("c", 1, "running", RANDOM);
@@ -142,9 +136,8 @@ static void slots_with_a_gap(void **state)
 	assert_says("Errors", "gap");
 }
 
-static void a_deploy_keeps_what_the_adoption_added(void **state)
+static void a_deploy_keeps_what_the_adoption_added(void **)
 {
-	(void)state;
 	ran("b", 1, "running", RANDOM);
 	PUSH(db, "Spec." SPEC_MOUNTS, "{'Source':'/srv','Target':'/srv'}");
 	PUSH(db, "Spec." SPEC_CONSTRAINTS, "'node.id != ida'");
@@ -164,9 +157,8 @@ static void a_deploy_keeps_what_the_adoption_added(void **state)
 	assert_joined(jo(file, SPEC_CONSTRAINTS), "", "node.hostname == c");
 }
 
-static void what_has_ended_does_not_run(void **state)
+static void what_has_ended_does_not_run(void **)
 {
-	(void)state;
 	PUSH(swarm, "Tasks", "{'ServiceID':'s','NodeID':'idb','Status':{'State':'complete'}}");
 	assert_int_equal(ji(planned("Spec"), SPEC_REPLICAS), 1);
 	SET(db, "Spec.TaskTemplate.RestartPolicy.Condition", "'on-failure'");
@@ -209,9 +201,8 @@ static void refusals(void **state)
 	}
 }
 
-static void a_subnet_of_the_machines_is_given_up(void **state)
+static void a_subnet_of_the_machines_is_given_up(void **)
 {
-	(void)state;
 	PUSH(on("b"), "Routes", "'10.0.0.0/24 link'");
 	for (int i = 0; i < 2; i++)
 		PUSH(swarm, "Networks",
@@ -222,9 +213,8 @@ static void a_subnet_of_the_machines_is_given_up(void **state)
 	assert_null(jo(json_array_get(jo(made, "Networks"), 1), "IPAM"));
 }
 
-static void a_task_that_moves_changes_both_plans(void **state)
+static void a_task_that_moves_changes_both_plans(void **)
 {
-	(void)state;
 	PUSH(db, "Spec." SPEC_MOUNTS, "{'Source':'rows'}");
 	ran("a", 1, "running", "rows");
 	JSON_CLEAN before = json_deep_copy(swarm);
@@ -263,11 +253,10 @@ static void add_line_of(const char *node, const char *list, const char *line)
 	json_array_append_new(jarray(on(node), list), json_string(line));
 }
 
-static void each_setting_is_listed_without_its_value(void **state)
+static void each_setting_is_listed_without_its_value(void **)
 {
 	CLEAN_BUF struct buf text = { 0 };
 
-	(void)state;
 	add_line_of("a", "Setup.File", "\xef\xbb\xbf{\"labels\": [], \"dns\": [],");
 	add_line_of("a", "Setup.File", "\"new-in-30\": \"hunter2\"}");
 	add_line_of("b", "Setup.File", "{\"dns\": []}");
@@ -284,7 +273,7 @@ static void each_setting_is_listed_without_its_value(void **state)
 	assert_says("Errors", "b: daemon.json is not valid");
 }
 
-static void only_rules_of_the_user_are_listed(void **state)
+static void only_rules_of_the_user_are_listed(void **)
 {
 	static const char *const listed[] = {
 		"iptables -t filter -A FORWARD -i eth0 -o docker_gwbridge -j DROP",
@@ -307,7 +296,6 @@ static void only_rules_of_the_user_are_listed(void **state)
 		"nft inet firewalld filter_FORWARD_ZONES iifname \"docker_gwbridge\" goto filter_FWD_docker",
 	};
 
-	(void)state;
 	SET(on("a"), "Networks",
 	    "[{'Driver':'bridge','Options':{'com.docker.network.bridge.name':'docker_gwbridge'},"
 	    "'IPAM':{'Config':[{'Subnet':'172.18.0.0/16'},{'Subnet':'fd00:1::/64'}]}},"
@@ -322,9 +310,8 @@ static void only_rules_of_the_user_are_listed(void **state)
 	}
 }
 
-static void mounts_of_dockers_directories_are_listed(void **state)
+static void mounts_of_dockers_directories_are_listed(void **)
 {
-	(void)state;
 	ran("a", 1, "running", "");
 	SET(on("a"), "Info.DockerRootDir", "'/data/docker'");
 	SET(on("a"), "Volumes", "[{'Name':'nfs','Options':{'device':':/export'}}]");
@@ -341,9 +328,8 @@ static void mounts_of_dockers_directories_are_listed(void **state)
 	assert_setup(true, "/var/lib/docker/volumes/ of service db, /var/run/docker.sock of service db");
 }
 
-static void a_volume_that_leaves_its_disk_is_listed(void **state)
+static void a_volume_that_leaves_its_disk_is_listed(void **)
 {
-	(void)state;
 	ran("a", 1, "running", "rows");
 	ran("a", 2, "running", "files");
 	SET(on("a"), "Disk",
@@ -354,9 +340,8 @@ static void a_volume_that_leaves_its_disk_is_listed(void **state)
 	assert_says("Errors", "the disk of /var/lib/mesh has room for");
 }
 
-static void only_ports_that_docker_serves_by_ipv6_turn_it_on(void **state)
+static void only_ports_that_docker_serves_by_ipv6_turn_it_on(void **)
 {
-	(void)state;
 	PUSH(swarm, "Networks", "{'Name':'ingress','Scope':'swarm','Driver':'overlay','Ingress':true}");
 	SET(on("b"), "Addresses", "['eth0 2001:db8::2']");
 	SET(on("b"), "Containers", "[{'Ports':[{'PublicPort':9000,'Type':'tcp','IP':'::'}]}]");
@@ -372,9 +357,8 @@ static void only_ports_that_docker_serves_by_ipv6_turn_it_on(void **state)
 	assert_says("Errors", "on b listens");
 }
 
-static void each_port_is_probed_from_elsewhere(void **state)
+static void each_port_is_probed_from_elsewhere(void **)
 {
-	(void)state;
 	ran("a", 1, "running", "");
 	SET(db, "Spec.EndpointSpec.Ports",
 	    "[{'Protocol':'tcp','PublishedPort':80},{'Protocol':'udp','PublishedPort':53},"
@@ -392,7 +376,7 @@ static void each_port_is_probed_from_elsewhere(void **state)
 	assert_says("Notes", "UDP");
 }
 
-static void ports_that_have_opened_or_closed(void **state)
+static void ports_that_have_opened_or_closed(void **)
 {
 	/* What IPv4 and IPv6 answer: o is open, - closed, r reserved. */
 	static const char *const cases[][4] = {
@@ -402,7 +386,6 @@ static void ports_that_have_opened_or_closed(void **state)
 		{ "a", "oo", "-o", "10.0.0.1" },
 	};
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		JSON_CLEAN both = json_object();
 		for (int later = 0; later < 2; later++)
@@ -418,9 +401,8 @@ static void ports_that_have_opened_or_closed(void **state)
 	}
 }
 
-static void what_docker_27_to_29_added_gets_a_note(void **state)
+static void what_docker_27_to_29_added_gets_a_note(void **)
 {
-	(void)state;
 	SET(db, "Spec.TaskTemplate.Resources.SwapBytes", "0");
 	SET(db, "Spec." SPEC_MOUNTS, "[{'Target':'/t','TmpfsOptions':{'Options':[['exec']]}}]");
 	SET(on("a"), "Info.ServerVersion", "'29.0.0'");

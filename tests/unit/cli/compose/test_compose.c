@@ -5,12 +5,11 @@
 #include "tests/support/compose.h"
 #include "tests/support/test.h"
 
-static void arena_keeps_what_it_gave(void **state)
+static void arena_keeps_what_it_gave(void **)
 {
 	struct arena a = { 0 };
 	char *all[3000];
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
 		all[i] = arena_printf(&a, "%zu %0*d", i, (int)(i % 700), 0);
 		assert_int_equal((uintptr_t)all[i] % 16, 0);
@@ -24,12 +23,11 @@ static void arena_keeps_what_it_gave(void **state)
 	assert_null(a.chunks);
 }
 
-static void mappings_keep_order_and_replace(void **state)
+static void mappings_keep_order_and_replace(void **)
 {
 	struct arena a = { 0 };
 	struct cv *m = cv_new(&a, CV_MAP, NULL), *n = cv_new(&a, CV_MAP, NULL);
 
-	(void)state;
 	for (int i = 0; i < 20; i++)
 		cv_set(&a, m, arena_printf(&a, "k%d", i), cv_int(&a, i, NULL));
 	cv_set(&a, m, "k3", cv_str(&a, "three", NULL));
@@ -51,7 +49,7 @@ static void mappings_keep_order_and_replace(void **state)
 	arena_fini(&a);
 }
 
-static void utf8(void **state)
+static void utf8(void **)
 {
 	static const char *const good[] = {
 		"", "a", "\xc3\xa9", "\xe2\x82\xac", "\xf0\x9f\x98\x80", "\xed\x9f\xbf", "\xf4\x8f\xbf\xbf"
@@ -60,7 +58,6 @@ static void utf8(void **state)
 		                           "\xe2\x82", "\xed\xa0\x80", "\xf4\x90\x80\x80",
 		                           "\xff",     "\xe0\x9f\xbf", "a\xc3" };
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(good); i++)
 		assert_true(utf8_ok(good[i]));
 	for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
@@ -68,7 +65,7 @@ static void utf8(void **state)
 			fail_msg("bad[%zu] was taken for UTF-8", i);
 }
 
-static void plain_scalars(void **state)
+static void plain_scalars(void **)
 {
 	static const struct {
 		const char *text;
@@ -111,7 +108,6 @@ static void plain_scalars(void **state)
 		{ "-", CV_STR, 0 },
 	};
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct cv v = { .s = rows[i].text };
 		yaml_resolve(&v);
@@ -123,7 +119,7 @@ static void plain_scalars(void **state)
 	}
 }
 
-static void values_know_their_lines(void **state)
+static void values_know_their_lines(void **)
 {
 	static const char text[] =
 		"a: 1\nb:\n  c: [x,\n      y]\n  d:\n    - e: 5\n      f: 6\n\n'g': |\n  text\n  more\nh: {i: j}\n";
@@ -131,7 +127,6 @@ static void values_know_their_lines(void **state)
 	struct mesh_err err = { 0 };
 	struct cv *root;
 
-	(void)state;
 	assert_int_equal(yaml_read(&a, "f.yml", text, strlen(text), &root, &err), 0);
 	struct cv *b = cv_get(root, "b"), *d = cv_get(b, "d");
 	assert_int_equal(cv_get(root, "a")->line, 1);
@@ -146,13 +141,12 @@ static void values_know_their_lines(void **state)
 	arena_fini(&a);
 }
 
-static const char *one_variable(void *arg, const char *name)
+static const char *one_variable(void *, const char *name)
 {
-	(void)arg;
 	return !strcmp(name, "SET") ? "value" : !strcmp(name, "EMPTY") ? "" : NULL;
 }
 
-static void variables(void **state)
+static void variables(void **)
 {
 	static const struct {
 		const char *in, *out; /* NULL: malformed */
@@ -193,7 +187,6 @@ static void variables(void **state)
 	struct arena a = { 0 };
 	const char *out, *need;
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct str_list unset = { 0 };
 		int rc = interpolate_text(&a, rows[i].in, &env, &unset, &out, &need);
@@ -215,7 +208,7 @@ static void variables(void **state)
 }
 
 /* Every text, once printed, reads back as the same text. */
-static void printed_texts_read_back(void **state)
+static void printed_texts_read_back(void **)
 {
 	static const char *const texts[] = { "",
 		                             " ",
@@ -290,7 +283,6 @@ static void printed_texts_read_back(void **state)
 		                             ".inf",
 		                             "+1" };
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
 		struct arena a = { 0 };
 		struct mesh_err err = { 0 };

@@ -13,22 +13,19 @@ struct site {
 	struct mesh_err err;
 };
 
-static const char *no_variable(void *arg, const char *name)
+static const char *no_variable(void *, const char *)
 {
-	(void)arg, (void)name;
 	return NULL;
 }
 
-static int no_file(void *arg, const char *path, size_t max, struct buf *out, struct mesh_err *err)
+static int no_file(void *, const char *path, size_t, struct buf *, struct mesh_err *err)
 {
-	(void)arg, (void)max, (void)out;
 	return mesh_fail(err, -ENOENT, "%s", path);
 }
 
-static int site_ship(void *arg, const char *stack, const char *path, bool writable, json_t **out, struct mesh_err *err)
+static int site_ship(void *arg, const char *, const char *path, bool, json_t **out, struct mesh_err *)
 {
 	const struct site *s = arg;
-	(void)stack, (void)writable, (void)err;
 	if (streq(path, "/shop/tracked") && !s->readme_is_gone)
 		*out = json_pack("{s[s]sb}", "Parts", "part", "Folder", true);
 	else if (streq(path, "/shop/file.tracked"))
@@ -58,9 +55,8 @@ static bool site_keeps_folders(void *arg)
 	return !((const struct site *)arg)->is_docker;
 }
 
-static const char *site_written(void *arg, const json_t *service, const char *target)
+static const char *site_written(void *arg, const json_t *, const char *)
 {
-	(void)service, (void)target;
 	return ((const struct site *)arg)->written;
 }
 
@@ -106,7 +102,7 @@ static void assert_mount(const struct site *s, const char *key, const char *expe
 	assert_string_equal(found, expected);
 }
 
-static void each_kind_of_mount_gets_its_labels(void **state)
+static void each_kind_of_mount_gets_its_labels(void **)
 {
 	static const char *const cases[][2] = {
 		{ "volumes: ['./data:/d']", "/shop/data|true|" },
@@ -121,7 +117,6 @@ static void each_kind_of_mount_gets_its_labels(void **state)
 		{ "volumes: ['./tracked:/d'], deploy: {labels: [mesh.volumes=disposable]}", "||rw part" },
 		{ "volumes: ['./file.tracked:/d']", "||rw part" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct site s = { 0 };
 		CLEAN_FREE char *service = xasprintf("db: {image: x, %s}", cases[i][0]);
@@ -131,13 +126,12 @@ static void each_kind_of_mount_gets_its_labels(void **state)
 	}
 }
 
-static void a_reader_gets_the_folder_of_its_writer(void **state)
+static void a_reader_gets_the_folder_of_its_writer(void **)
 {
 	static const char tracked[] = "a: {image: x, volumes: ['./tracked:/d:ro']},"
 				      "db: {image: x, volumes: ['./tracked:/d']},"
 				      "z: {image: x, volumes: ['./tracked:/d:ro']}";
 	struct site s = { 0 };
-	(void)state;
 	assert_int_equal(deploy(&s, tracked), 0);
 	assert_mount(&s, "a", "/srv/mesh/s/tracked|true|folder part");
 	assert_mount(&s, "z", "/srv/mesh/s/tracked|true|folder part");
@@ -157,11 +151,10 @@ static void a_reader_gets_the_folder_of_its_writer(void **state)
 	site_fini(&s);
 }
 
-static void a_copy_with_writes_is_not_replaced(void **state)
+static void a_copy_with_writes_is_not_replaced(void **)
 {
 	static const char db[] = "db: {image: x, volumes: ['./tracked:/d']}";
 	struct site s = { .is_docker = true };
-	(void)state;
 	assert_int_equal(deploy(&s, db), 0);
 	assert_mount(&s, "db", "||rw part");
 
@@ -181,11 +174,10 @@ static void a_copy_with_writes_is_not_replaced(void **state)
 	site_fini(&s);
 }
 
-static void data_in_the_work_tree_is_not_left_behind(void **state)
+static void data_in_the_work_tree_is_not_left_behind(void **)
 {
 	static const char db[] = "db: {image: x, volumes: ['./tracked:/d']}";
 	struct site s = { .readme_is_gone = true };
-	(void)state;
 	assert_int_equal(deploy(&s, db), 0);
 	s.readme_is_gone = false;
 	assert_int_not_equal(deploy(&s, db), 0);

@@ -4,10 +4,8 @@
 #include "cli/core/help.c"
 #include "cli/core/units.c"
 
-static int nothing(struct cli *c, struct mesh_err *err)
+static int nothing(struct cli *, struct mesh_err *)
 {
-	(void)c;
-	(void)err;
 	return 0;
 }
 
@@ -62,9 +60,8 @@ static void done(struct parsed *p)
 	free(p->c.host);
 }
 
-static void flags_in_all_their_forms(void **state)
+static void flags_in_all_their_forms(void **)
 {
-	(void)state;
 	struct parsed p =
 		parse("thing make -qv -n a --name=b -nc -e 1 --env 2 -e=3 --count 7 --delay 1m --memory 1k --cpu .5 "
 	              "--ratio 0.25 x --quiet=false y -H unix:///s");
@@ -86,9 +83,8 @@ static void flags_in_all_their_forms(void **state)
 	done(&p);
 }
 
-static void defaults_and_what_was_given(void **state)
+static void defaults_and_what_was_given(void **)
 {
-	(void)state;
 	struct parsed p = parse("thing create --env _");
 	assert_int_equal(p.rc, 0);
 	assert_string_equal(flag_str(&p.c, "name"), "none");
@@ -99,9 +95,8 @@ static void defaults_and_what_was_given(void **state)
 	done(&p);
 }
 
-static void verbatim_keeps_what_follows(void **state)
+static void verbatim_keeps_what_follows(void **)
 {
-	(void)state;
 	struct parsed p = parse("thing run -q c sh -c --name -- x");
 	assert_int_equal(p.rc, 0);
 	assert_int_equal(p.c.nargs, 6);
@@ -115,7 +110,7 @@ static void verbatim_keeps_what_follows(void **state)
 	done(&p);
 }
 
-static void mistakes_are_named(void **state)
+static void mistakes_are_named(void **)
 {
 	static const struct {
 		const char *line, *says;
@@ -146,7 +141,6 @@ static void mistakes_are_named(void **state)
 		{ "thing run", "requires at least 1 argument\n", MESH_E_INVALID },
 	};
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct parsed p = parse(cases[i].line);
 		assert_int_equal(p.rc, cases[i].code);
@@ -156,13 +150,12 @@ static void mistakes_are_named(void **state)
 	}
 }
 
-static void help_is_found_anywhere(void **state)
+static void help_is_found_anywhere(void **)
 {
 	static const char *const lines[] = { "--help",          "-h thing",         "thing --help", "thing make --help",
 		                             "thing make x -h", "thing two --help", "help",         "help thing two",
 		                             "thing help make" };
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(lines); i++) {
 		struct parsed p = parse(lines[i]);
 		assert_int_equal(p.rc, 0);
@@ -171,10 +164,9 @@ static void help_is_found_anywhere(void **state)
 	}
 }
 
-static void a_group_alone_may_mean_a_command(void **state)
+static void a_group_alone_may_mean_a_command(void **)
 {
 	static const char *const lines[] = { "view", "view --name none", "view -q=false", "-H x view", "view make" };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(lines); i++) {
 		struct parsed p = parse(lines[i]);
 		assert_int_equal(p.rc, 0);

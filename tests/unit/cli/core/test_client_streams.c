@@ -7,7 +7,7 @@
 #include "base/net/websocket.h"
 #include "tests/support/test.h"
 
-static void test_detach_keys(void **state)
+static void test_detach_keys(void **)
 {
 	static const struct {
 		const char *keys, *typed, *given;
@@ -19,7 +19,6 @@ static void test_detach_keys(void **state)
 		{ "a,a,b", "aaac", "aaac", false }, { "ctrl-[", "x\x1b", "x", true },
 		{ "ctrl-@", "x", "x", false },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++)
 		for (size_t step = 1; step <= 8; step += 7) {
 			struct detach d;
@@ -58,11 +57,10 @@ static void put_masked(struct buf *b, uint8_t first, const char *text, size_t n)
 }
 
 /* The input is split at every byte. Data is complete, a ping within a message is answered, a close ends the stream. */
-static void test_websocket(void **state)
+static void test_websocket(void **)
 {
 	char text[300], key[29];
 	struct buf sent = { 0 };
-	(void)state;
 	ws_accept("dGhlIHNhbXBsZSBub25jZQ==", key); /* the example in RFC 6455 */
 	assert_string_equal(key, "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=");
 	memset(text, 'x', sizeof(text));

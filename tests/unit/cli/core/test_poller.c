@@ -10,10 +10,9 @@ static bool retries_after(struct poller *p, int seconds)
 	return poller_retries(p, MESH_E_NO_LEADER, NULL);
 }
 
-static void each_outage_gets_the_whole_patience(void **state)
+static void each_outage_gets_the_whole_patience(void **)
 {
 	struct poller p = { 0 };
-	(void)state;
 
 	for (int outage = 0; outage < 2; outage++) {
 		assert_true(poller_retries(&p, -ECONNREFUSED, NULL));
@@ -23,10 +22,9 @@ static void each_outage_gets_the_whole_patience(void **state)
 	}
 }
 
-static void a_longer_patience_ends_at_the_deadline(void **state)
+static void a_longer_patience_ends_at_the_deadline(void **)
 {
 	struct poller p = { .patience_ns = 900 * NS_PER_SEC };
-	(void)state;
 
 	assert_true(retries_after(&p, 0));
 	assert_true(retries_after(&p, 800));
@@ -34,19 +32,17 @@ static void a_longer_patience_ends_at_the_deadline(void **state)
 	assert_false(retries_after(&p, 0));
 }
 
-static void a_failure_before_the_first_answer_may_be_final(void **state)
+static void a_failure_before_the_first_answer_may_be_final(void **)
 {
 	struct poller p = { .needs_first_answer = true };
-	(void)state;
 
 	assert_false(retries_after(&p, 0));
 	assert_false(poller_retries(&p, 0, NULL));
 	assert_true(retries_after(&p, 0));
 }
 
-static void a_huge_timeout_has_not_expired(void **state)
+static void a_huge_timeout_has_not_expired(void **)
 {
-	(void)state;
 	assert_false(poller_expired(&(struct poller){ .deadline_ns = poller_deadline(INT64_MAX) }));
 }
 

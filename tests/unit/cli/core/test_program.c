@@ -16,20 +16,18 @@ static int status_of(struct program p, const char *script)
 	return program_wait(start_shell(p, script));
 }
 
-static void a_missing_program_is_reported(void **state)
+static void a_missing_program_is_reported(void **)
 {
 	const struct program p = { .argv = (const char *[]){ "/no/such", NULL }, .close_other_fds = true };
 	struct mesh_err err = { 0 };
-	(void)state;
 
 	assert_int_equal(program_start(&p, &err), -ENOENT);
 	assert_string_equal(err.msg, "/no/such: No such file or directory");
 }
 
-static void signals_are_inherited_unless_reset(void **state)
+static void signals_are_inherited_unless_reset(void **)
 {
 	const char *script = "kill -USR1 $$";
-	(void)state;
 
 	signal(SIGUSR1, SIG_IGN);
 	assert_int_equal(status_of((struct program){ .reset_signal = SIGPIPE }, script), 0);
@@ -38,11 +36,10 @@ static void signals_are_inherited_unless_reset(void **state)
 	assert_int_equal(program_wait_or(pid, 255), 255);
 }
 
-static void the_process_group_is_shared_unless_asked(void **state)
+static void the_process_group_is_shared_unless_asked(void **)
 {
 	pid_t shared = start_shell((struct program){ 0 }, ":");
 	pid_t own = start_shell((struct program){ .own_session = true }, ":");
-	(void)state;
 
 	assert_int_equal(getpgid(shared), getpgrp());
 	assert_int_equal(getsid(own), own);
@@ -50,11 +47,10 @@ static void the_process_group_is_shared_unless_asked(void **state)
 	assert_int_equal(program_wait(own), 0);
 }
 
-static void other_descriptors_can_be_closed(void **state)
+static void other_descriptors_can_be_closed(void **)
 {
 	CLEAN_CLOSE int fd = fcntl(STDERR_FILENO, F_DUPFD, 50);
 	CLEAN_FREE char *script = xasprintf("test -L /proc/self/fd/%d", fd);
-	(void)state;
 
 	assert_int_equal(status_of((struct program){ 0 }, script), 0);
 	assert_int_equal(status_of((struct program){ .close_other_fds = true }, script), 1);
@@ -71,9 +67,8 @@ static int copy_without_standard_fds(const void *text)
 	return status || !streq(buf_str(&out), text);
 }
 
-static void a_source_may_have_the_number_of_a_target(void **state)
+static void a_source_may_have_the_number_of_a_target(void **)
 {
-	(void)state;
 	assert_int_equal(program_wait(program_fork(copy_without_standard_fds, "text")), 0);
 }
 

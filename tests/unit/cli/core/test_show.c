@@ -15,11 +15,10 @@
 #include "cli/observe/refusals.c"
 #include "cli/observe/trace.c"
 
-static void tables_are_set_as_docker_sets_them(void **state)
+static void tables_are_set_as_docker_sets_them(void **)
 {
 	struct buf out = { 0 };
 
-	(void)state;
 	table_format("ID\tNAME\tIMAGE\tPORTS\nabcdefghijkl\tw\xc3\xa9"
 	             "b\tbb:1\t\n",
 	             &out);
@@ -30,11 +29,10 @@ static void tables_are_set_as_docker_sets_them(void **state)
 }
 
 /* A socket that connects has no address of its own yet, so only the task's is shown. */
-static void a_trace_says_where_a_socket_connects(void **state)
+static void a_trace_says_where_a_socket_connects(void **)
 {
 	struct buf out = { 0 };
 
-	(void)state;
 	JSON_CLEAN line =
 		json_loads("{\"Hostname\":\"n1\",\"Event\":{\"Hook\":\"socket\",\"Verdict\":\"connect\","
 	                   "\"Protocol\":\"tcp\",\"FromName\":\"web.1\",\"To\":\"10.7.0.4:80\",\"ToName\":\"db\","
@@ -46,11 +44,10 @@ static void a_trace_says_where_a_socket_connects(void **state)
 	buf_fini(&out);
 }
 
-static void names_sort_as_people_count(void **state)
+static void names_sort_as_people_count(void **)
 {
 	static const char *const sorted[] = { "", "a", "a1", "a2", "a10", "a10b", "b", "web.1", "web.2", "web.10" };
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(sorted); i++)
 		for (size_t k = 0; k < ARRAY_SIZE(sorted); k++) {
 			int d = natural_cmp(sorted[i], sorted[k]);
@@ -58,9 +55,8 @@ static void names_sort_as_people_count(void **state)
 		}
 }
 
-static void ports_of_a_row_become_a_range(void **state)
+static void ports_of_a_row_become_a_range(void **)
 {
-	(void)state;
 	JSON_CLEAN ports = json_loads(
 		"[{\"Protocol\":\"tcp\",\"TargetPort\":91,\"PublishedPort\":9001,\"PublishMode\":\"ingress\"},"
 		"{\"Protocol\":\"tcp\",\"TargetPort\":90,\"PublishedPort\":9000,\"PublishMode\":\"ingress\"},"
@@ -85,12 +81,11 @@ static void on_frame(void *arg, int stream, const uint8_t *p, size_t n)
 	strncat(s->text[stream - 1], (const char *)p, n);
 }
 
-static void frames_survive_any_cut(void **state)
+static void frames_survive_any_cut(void **)
 {
 	static const uint8_t stream[] = { 1, 0, 0, 0, 0, 0, 0, 3,   'o', 'n', 'e', 2, 0, 0, 0, 0, 0, 0, 0,  2,
 		                          0, 0, 0, 0, 0, 0, 3, 't', 'w', 'o', 1,   0, 0, 0, 0, 0, 0, 1, '!' };
 
-	(void)state;
 	for (size_t step = 1; step <= sizeof(stream); step++) {
 		struct frames f = { 0 };
 		struct seen s = { 0 };
@@ -106,7 +101,7 @@ static void frames_survive_any_cut(void **state)
 	assert_int_not_equal(frames_feed(&f, (const uint8_t *)"GARBAGE!", 8, on_frame, &s, NULL), 0);
 }
 
-static void short_texts(void **state)
+static void short_texts(void **)
 {
 	static const struct {
 		const char *in;
@@ -116,7 +111,6 @@ static void short_texts(void **state)
 		      { "abcd", 3, "ab\xe2\x80\xa6" },
 		      { "\xc3\xa9\xc3\xa9\xc3\xa9", 2, "\xc3\xa9\xe2\x80\xa6" } };
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		CLEAN_FREE char *e = ellipsis(cases[i].in, cases[i].n);
 		assert_string_equal(e, cases[i].out);

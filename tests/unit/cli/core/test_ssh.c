@@ -6,7 +6,7 @@
 #include "cli/core/ssh.c"
 #include "tests/support/no_daemon.h"
 
-static void urls(void **state)
+static void urls(void **)
 {
 	static const struct {
 		const char *url, *args; /* NULL: refused */
@@ -30,7 +30,6 @@ static void urls(void **state)
 		{ "ssh://n1/a;reboot", NULL },
 		{ "ssh://n1/$(reboot)", NULL },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(t); i++) {
 		struct ssh_call call;
 		struct buf line = { 0 };

@@ -17,16 +17,14 @@ static void check(size_t columns, const char *text, const char *want)
 	buf_fini(&out);
 }
 
-static void a_table_that_fits_stays_as_it_is(void **state)
+static void a_table_that_fits_stays_as_it_is(void **)
 {
-	(void)state;
 	check(20, "A\tB\tC\nx\t\t\n", "A\nx\n");
 	check(21, "A\tB\tC\nx\t\t\n", "A         B         C\nx                   \n");
 }
 
-static void the_error_gets_the_room_that_is_left(void **state)
+static void the_error_gets_the_room_that_is_left(void **)
 {
-	(void)state;
 	check(90, TASKS,
 	      "ID            NAME   IMAGE                     ERROR\n"
 	      "abcdefghijkl  web.1  registry.test/team/web:1\n"
@@ -40,24 +38,21 @@ static void the_error_gets_the_room_that_is_left(void **state)
 	      "  memory, with a limit of 64 MiB\"\n");
 }
 
-static void an_id_is_cut_before_a_name_and_keeps_its_mark(void **state)
+static void an_id_is_cut_before_a_name_and_keeps_its_mark(void **)
 {
-	(void)state;
 	check(37, "ID\tHOSTNAME\nabcdefghijklmnopqrstuvwxy *\ta-rather-long-name-1\n",
 	      "ID               HOSTNAME\nabcdefghijkl… *  a-rather-long-name-1\n");
 }
 
-static void headers_fold_and_minor_columns_go(void **state)
+static void headers_fold_and_minor_columns_go(void **)
 {
-	(void)state;
 	check(22, "NAME\tDESIRED STATE\tCOMMAND\nweb\tRunning\tsh\n",
 	      "NAME  DESIRED  COMMAND\n      STATE\nweb   Running  sh\n");
 	check(21, "NAME\tSTATE\tCOMMAND\nweb\tRunning\tsh\n", "NAME  STATE\nweb   Running\n");
 }
 
-static void no_line_is_wider_than_the_terminal(void **state)
+static void no_line_is_wider_than_the_terminal(void **)
 {
-	(void)state;
 	for (size_t columns = 4; columns < 150; columns++) {
 		struct buf out = { 0 };
 		table_fit_to(columns);

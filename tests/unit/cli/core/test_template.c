@@ -9,7 +9,7 @@ static const char value_text[] =
 	"{\"Name\":\"web\",\"N\":3,\"Big\":5000000000,\"Ok\":true,\"F\":0.5,\"None\":null,"
 	"\"L\":[\"a\",\"b\"],\"M\":{\"z\":\"1\",\"a\":\"<2>\"},\"E\":[],\"D\":{\"e\":{\"f\":\"g\"}}}";
 
-static void what_templates_give(void **state)
+static void what_templates_give(void **)
 {
 	static const struct {
 		const char *in, *out;
@@ -40,7 +40,6 @@ static void what_templates_give(void **state)
 		{ "{{lt .N 4}}{{ge .N 4}}{{ne .Name \"web\"}}", "truefalsefalse" },
 	};
 
-	(void)state;
 	JSON_CLEAN v = json_loads(value_text, 0, NULL);
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct buf out = { 0 };
@@ -52,7 +51,7 @@ static void what_templates_give(void **state)
 	}
 }
 
-static void what_is_wrong_is_said(void **state)
+static void what_is_wrong_is_said(void **)
 {
 	static const struct {
 		const char *in, *word;
@@ -65,7 +64,6 @@ static void what_is_wrong_is_said(void **state)
 		{ "{{index}}", "args" },
 	};
 
-	(void)state;
 	JSON_CLEAN v = json_loads(value_text, 0, NULL);
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct buf out = { 0 };
@@ -78,11 +76,10 @@ static void what_is_wrong_is_said(void **state)
 	}
 }
 
-static void nesting_is_bounded(void **state)
+static void nesting_is_bounded(void **)
 {
 	struct buf text = { 0 }, out = { 0 };
 
-	(void)state;
 	JSON_CLEAN v = json_loads(value_text, 0, NULL);
 	for (int i = 0; i < 500; i++)
 		buf_puts(&text, "{{if .Ok}}");
@@ -99,13 +96,12 @@ static void nesting_is_bounded(void **state)
 	buf_fini(&out);
 }
 
-static void loops_are_bounded(void **state)
+static void loops_are_bounded(void **)
 {
 	static const char nested[] = "{{range $.V}}{{range $.V}}{{range $.V}}{{range $.V}}{{end}}{{end}}{{end}}{{end}}";
 	struct buf out = { 0 };
 	struct mesh_err err = { 0 };
 
-	(void)state;
 	JSON_CLEAN v = json_object();
 	json_t *list = json_array();
 	for (int i = 0; i < 200; i++)
@@ -116,12 +112,11 @@ static void loops_are_bounded(void **state)
 	buf_fini(&out);
 }
 
-static void strings_that_double_are_bounded(void **state)
+static void strings_that_double_are_bounded(void **)
 {
 	struct buf text = { 0 }, out = { 0 };
 	struct mesh_err err = { 0 };
 
-	(void)state;
 	JSON_CLEAN v = json_object();
 	buf_puts(&text, "{{$a := \"a string of some length\"}}");
 	for (int i = 0; i < 60; i++)
@@ -132,13 +127,12 @@ static void strings_that_double_are_bounded(void **state)
 	buf_fini(&out);
 }
 
-static void json_is_written_as_go_writes_it(void **state)
+static void json_is_written_as_go_writes_it(void **)
 {
 	static const char text[] =
 		"{\"b\":[1,2.5,0.1,100.0],\"a\":{\"x\":null,\"y\":\"<&>\\n\\u0001\"},\"e\":{},\"l\":[]}";
 	struct buf b = { 0 };
 
-	(void)state;
 	JSON_CLEAN v = json_loads(text, 0, NULL);
 	json_put(&b, v, 0, true, true);
 	assert_string_equal(buf_str(&b),

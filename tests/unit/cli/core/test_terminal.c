@@ -9,7 +9,7 @@
 #include "cli/core/terminal.c"
 #include "tests/support/test.h"
 
-static void escapes(void **state)
+static void escapes(void **)
 {
 	static const struct {
 		const char *in, *out;
@@ -22,7 +22,6 @@ static void escapes(void **state)
 		{ "a\tb\r\n", "a\\x09b\\x0d\\x0a" },
 		{ "a\tb\r\nc\rd", "a\tb\r\nc\\x0dd", true },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct buf b = { 0 };
 		terminal_escape(&b, rows[i].in, strlen(rows[i].in), rows[i].layout);
@@ -31,11 +30,10 @@ static void escapes(void **state)
 	}
 }
 
-static void the_guard_takes_text_byte_by_byte(void **state)
+static void the_guard_takes_text_byte_by_byte(void **)
 {
 	char got[100] = "";
 	int ends[2];
-	(void)state;
 	assert_int_equal(pipe(ends), 0);
 	fflush(NULL);
 	pid_t child = fork();

@@ -2,7 +2,7 @@
 #include "tests/support/test.h"
 #include "cli/core/units.c"
 
-static void sizes(void **state)
+static void sizes(void **)
 {
 	static const struct {
 		const char *text;
@@ -13,7 +13,6 @@ static void sizes(void **state)
 	char out[32];
 	int64_t v;
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(good); i++) {
 		assert_int_equal(parse_bytes(good[i].text, &v, NULL), 0);
 		assert_int_equal(v, good[i].bytes);
@@ -29,11 +28,10 @@ static void sizes(void **state)
 	assert_string_equal(out, "0B");
 }
 
-static void cpus(void **state)
+static void cpus(void **)
 {
 	int64_t v;
 
-	(void)state;
 	assert_int_equal(parse_nano_cpus("0.1", &v, NULL), 0);
 	assert_int_equal(v, 100000000);
 	assert_int_equal(parse_nano_cpus("2", &v, NULL), 0);
@@ -43,12 +41,11 @@ static void cpus(void **state)
 	assert_int_not_equal(parse_nano_cpus("0.0000000001", &v, NULL), 0);
 }
 
-static void times(void **state)
+static void times(void **)
 {
 	char out[64];
 	int64_t a, b;
 
-	(void)state;
 	assert_int_equal(parse_time("2026-11-20T12:58:08.381821786Z", &a), 0);
 	format_time(a, out, sizeof(out));
 	assert_string_equal(out, "2026-11-20 12:58:08.381821786 +0000 utc");

@@ -2,7 +2,7 @@
 #include "tests/support/test.h"
 #include "cli/image/ignore.c"
 
-static void patterns_match_as_dockers_do(void **state)
+static void patterns_match_as_dockers_do(void **)
 {
 	static const struct {
 		const char *text, *path;
@@ -57,7 +57,6 @@ static void patterns_match_as_dockers_do(void **state)
 		{ "*\n!src\nsrc/*.o", "src/a.o", true },
 	};
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct str_list patterns = { 0 };
 		assert_int_equal(ignore_parse(cases[i].text, "f", &patterns, NULL), 0);
@@ -67,11 +66,10 @@ static void patterns_match_as_dockers_do(void **state)
 	}
 }
 
-static void only_directories_with_exceptions_are_entered(void **state)
+static void only_directories_with_exceptions_are_entered(void **)
 {
 	struct str_list patterns = { 0 };
 
-	(void)state;
 	assert_int_equal(ignore_parse("*\n!src/**/*.go\n!doc/a/b\n!top\n", "f", &patterns, NULL), 0);
 	assert_true(ignore_excepts_below(&patterns, "src") && ignore_excepts_below(&patterns, "src/x/y"));
 	assert_true(ignore_excepts_below(&patterns, "doc") && ignore_excepts_below(&patterns, "doc/a"));
@@ -80,11 +78,10 @@ static void only_directories_with_exceptions_are_entered(void **state)
 	strs_clear(&patterns);
 }
 
-static void a_malformed_line_is_named(void **state)
+static void a_malformed_line_is_named(void **)
 {
 	static const char *const texts[] = { "a\n!", "a\n[", "a\n[]", "a\n[a-]", "a\nb\\" };
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
 		struct str_list patterns = { 0 };
 		struct mesh_err err = { 0 };

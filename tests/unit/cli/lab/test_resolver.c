@@ -21,7 +21,7 @@ static size_t question(uint8_t *m, const char *name, uint8_t type)
 	return n;
 }
 
-static void answers(void **state)
+static void answers(void **)
 {
 	static const struct {
 		const char *name;
@@ -30,7 +30,6 @@ static void answers(void **state)
 		      { "client", 1, 0, 10 }, { "n4", 1, 3, 0 },
 		      { "n1", 28, 0, 0 },     { "n1.example.org", 1, 3, 0 },
 		      { "", 1, 3, 0 },        { "www.example.org", 1, 3, 0 } };
-	(void)state;
 	for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++) {
 		uint8_t m[512 + 16];
 		size_t asked = question(m, table[i].name, table[i].type), n = lab_resolver_answer(&lab, m, asked);
@@ -46,11 +45,10 @@ static void answers(void **state)
 }
 
 /* In a lab whose nodes have only IPv6. */
-static void answers6(void **state)
+static void answers6(void **)
 {
 	static const struct lab six = { .index = 7, .nodes = 3, .ipv6 = true };
 	uint8_t m[512 + 28];
-	(void)state;
 	size_t asked = question(m, "n1", 28), n = lab_resolver_answer(&six, m, asked);
 	assert_int_equal(n, asked + 28);
 	assert_memory_equal(m + n - 16, ((uint8_t[]){ 0xfd, 0x31, 0, 7, [15] = 11 }), 16);
@@ -59,10 +57,9 @@ static void answers6(void **state)
 	assert_int_equal(m[3], 0x80);
 }
 
-static void noise(void **state)
+static void noise(void **)
 {
 	struct mesh_rng r;
-	(void)state;
 	mesh_rng_seed(&r, 1);
 	for (int i = 0; i < 200000; i++) {
 		uint8_t m[64 + 16];

@@ -33,26 +33,23 @@ static void *serve(void *arg)
 static pthread_t threads[16];
 static size_t connections;
 
-int dial(const char *host, struct mesh_err *err)
+int dial(const char *, struct mesh_err *)
 {
 	int ends[2];
-	(void)host, (void)err;
 	assert_true(connections < ARRAY_SIZE(threads));
 	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends), 0);
 	assert_int_equal(pthread_create(&threads[connections++], NULL, serve, (void *)(intptr_t)ends[1]), 0);
 	return ends[0];
 }
 
-int dial_lost(const char *host, bool begun, int rc, struct mesh_err *err)
+int dial_lost(const char *, bool, int rc, struct mesh_err *)
 {
-	(void)host, (void)begun, (void)err;
 	return rc;
 }
 
-static void only_a_demoted_manager_is_waited_for(void **state)
+static void only_a_demoted_manager_is_waited_for(void **)
 {
 	char target[] = "unix:///dev/null";
-	(void)state;
 	for (int demoted = 0; demoted < 2; demoted++) {
 		struct mesh_err err = { 0 };
 		stale = 2;

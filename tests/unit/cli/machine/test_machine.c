@@ -31,14 +31,13 @@ static json_t *facts_of(const char *more)
 	return f;
 }
 
-static void answers(void **state)
+static void answers(void **)
 {
 	JSON_CLEAN f = facts_of("port 7946/tcp dockerd\r\nport 4789/udp -\nos \xff\nBAD x\n");
 	json_t *none = NULL;
 	struct mesh_err err;
 	char word[FACT_WORD];
 
-	(void)state;
 	assert_string_equal(js(f, "host"), "n1");
 	assert_string_equal(js(f, "os"), "Debian GNU/Linux 12 (bookworm)");
 	assert_int_equal(json_array_size(jo(f, "port")), 2);
@@ -75,7 +74,7 @@ static void judged(const char *more, const struct wanted *w, const char *expecte
 	buf_fini(&said);
 }
 
-static void findings(void **state)
+static void findings(void **)
 {
 	JSON_CLEAN names = json_pack("{s:s}", "n1", "other");
 	JSON_CLEAN nodes = json_pack("{s:b}", "abc", 1);
@@ -132,12 +131,11 @@ static void findings(void **state)
 		{ "", &clocks[1], "clock warning, 5" },
 		{ "", &clocks[2], "clock error, 5" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(t); i++)
 		judged(t[i].more, t[i].w, t[i].expected);
 }
 
-static void addresses(void **state)
+static void addresses(void **)
 {
 	static const char *const t[][2] = {
 		{ "", "10.0.0.1" },
@@ -149,14 +147,13 @@ static void addresses(void **state)
 		{ "source 10.0.0.7/tcp:2377\n", "" },
 	};
 	char out[FACT_WORD];
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(t); i++) {
 		JSON_CLEAN f = facts_of(t[i][0]);
 		assert_string_equal(facts_address(f, out), t[i][1]);
 	}
 }
 
-static void targets(void **state)
+static void targets(void **)
 {
 	static const char *const t[][3] = {
 		{ "n1", "n1", "" },
@@ -169,7 +166,6 @@ static void targets(void **state)
 		{ "n1/run/mesh.sock", NULL, NULL },
 		{ "", NULL, NULL },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(t); i++) {
 		struct remote r = { 0 };
 		struct mesh_err err;
@@ -185,17 +181,16 @@ static void targets(void **state)
 	}
 }
 
-static void settings(void **state)
+static void settings(void **)
 {
 	struct buf b = { 0 };
 
-	(void)state;
 	shell_set(&b, "a", "it's $(here)");
 	assert_string_equal(buf_str(&b), "a='it'\\''s $(here)'\n");
 	buf_fini(&b);
 }
 
-static void packages(void **state)
+static void packages(void **)
 {
 	static char arm[] = "/a_b/meshd_1.0_arm64.deb", amd[] = "meshd_1.0_amd64.deb", plain[] = "own.deb",
 		    tar[] = "mesh-1.0-x86_64.tar.gz";
@@ -204,7 +199,6 @@ static void packages(void **state)
 	JSON_CLEAN debian = json_pack("{s:s,s:s}", "deb", "amd64", "arch", "x86_64");
 	JSON_CLEAN fedora = json_pack("{s:s}", "arch", "x86_64");
 
-	(void)state;
 	assert_string_equal(package_pick(&l, debian), amd);
 	assert_string_equal(package_pick(&l, fedora), tar);
 	assert_string_equal(package_pick(&l1, debian), plain);
@@ -212,7 +206,7 @@ static void packages(void **state)
 	assert_null(package_pick(&l2, debian));
 }
 
-static void packages_for_other_machines(void **state)
+static void packages_for_other_machines(void **)
 {
 	static const struct {
 		const char *name, *built_on, *libc, *arch, *runs_on, *its_libc, *why;
@@ -231,7 +225,6 @@ static void packages_for_other_machines(void **state)
 		{ "m.tar.gz", "debian 12", "2.36", "aarch64", "debian 12", "2.36", "m.tar.gz is for aarch64" },
 	};
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct mesh_err err = { 0 };
 		JSON_CLEAN built = json_pack("{s:s,s:s,s:s}", "distribution", rows[i].built_on, "libc", rows[i].libc,
@@ -243,7 +236,7 @@ static void packages_for_other_machines(void **state)
 	}
 }
 
-static void packages_for_images(void **state)
+static void packages_for_images(void **)
 {
 	static const char *const rows[][5] = {
 		{ "m.deb", "debian 12", "2.36", "debian 12", "" },
@@ -258,7 +251,6 @@ static void packages_for_images(void **state)
 		{ "m.tar.gz", "debian 12", "2.36", "rocky 9.4", "m.tar.gz needs glibc 2.36, not 2.34" },
 	};
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct mesh_err err = { 0 };
 		JSON_CLEAN built = json_pack("{s:s,s:s}", "distribution", rows[i][1], "libc", rows[i][2]);
@@ -268,7 +260,7 @@ static void packages_for_images(void **state)
 	}
 }
 
-static void reaching_the_managers(void **state)
+static void reaching_the_managers(void **)
 {
 	static const struct {
 		const char *description, *manager;
@@ -288,7 +280,6 @@ static void reaching_the_managers(void **state)
 	JSON_CLEAN nodes = json_pack("[{s:{s:{s:s}},s:{s:s}}]", "Spec", "Labels", LABEL_MACHINE_ID, "7", "Status",
 	                             "State", "ready");
 
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct mesh_err why = { 0 };
 		JSON_CLEAN description = json_loads(rows[i].description, 0, NULL);

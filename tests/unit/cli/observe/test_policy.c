@@ -61,9 +61,8 @@ static void expect(const char *name, bool to, const char *want)
 #define UPDATE "meshctl service update --label-add mesh.allow."
 #define ALL_HOSTS(service) "# " service " calls addresses without a known name: 'outside' allows all hosts\n"
 
-static void what_was_seen_is_allowed(void **state)
+static void what_was_seen_is_allowed(void **)
 {
-	(void)state;
 	expect(NULL, false,
 	       "# db is called by the container at 10.0.1.9, which was run by hand: no rule can name it\n" UPDATE
 	       "from=ftp,job:1,job:5432,web:5432 db\n" UPDATE "from=outside:80 web\n" UPDATE "from=outside shop\n");
@@ -96,9 +95,8 @@ static void expect_for_seen(const char *answer, const char *want)
 #define CALLS "{'Calls':[{'From':'idle','To':'outside','Port':443},{'From':'idle','To':'dns','Port':53}]"
 #define PAY "{'From':'idle','Host':'api.pay.example','Port':443}"
 
-static void hosts_are_proposed_by_name(void **state)
+static void hosts_are_proposed_by_name(void **)
 {
-	(void)state;
 	expect_for_seen(CALLS "}", ALL_HOSTS("idle") UPDATE "to=dns:53,outside:443 idle\n");
 	expect_for_seen(CALLS ",'Hosts':[" PAY "]}", UPDATE "to=dns:53,dns:api.pay.example:443 idle\n");
 	expect_for_seen(CALLS ",'Hosts':[" PAY ",{'From':'idle','Host':'','Port':123}]}",
@@ -107,10 +105,9 @@ static void hosts_are_proposed_by_name(void **state)
 	                ALL_HOSTS("idle") UPDATE "to=dns:53,outside:443 idle\n");
 }
 
-static void too_many_hosts_become_outside(void **state)
+static void too_many_hosts_become_outside(void **)
 {
 	CLEAN_BUF struct buf seen = { 0 };
-	(void)state;
 
 	buf_puts(&seen, CALLS ",'Hosts':[" PAY);
 	for (int i = 1; i < PARTS_MAX; i++)

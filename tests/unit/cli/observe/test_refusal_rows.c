@@ -18,7 +18,7 @@
 #define view refusal_view
 #include "cli/observe/refusals.c"
 
-static void rows_and_notes_say_what_is_uncertain(void **state)
+static void rows_and_notes_say_what_is_uncertain(void **)
 {
 	char text[] = "{'Nodes':[{'Hostname':'n1','Summary':{'KeptSince':'2026-01-01T00:00:00Z','Refusals':["
 		      "{'Task':'web.1','To':'192.0.2.7','ToHost':'api.example','Port':443,'Protocol':'tcp','Packets':9,"
@@ -29,7 +29,6 @@ static void rows_and_notes_say_what_is_uncertain(void **state)
 		      "{'Hostname':'n2','Error':'no answer in time'}]}";
 	CLEAN_BUF struct buf notes = { 0 };
 	int64_t since;
-	(void)state;
 
 	for (char *p = text; (p = strchr(p, '\''));)
 		*p = '"';

@@ -40,14 +40,13 @@ static json_t *answer(int second, int conns_n1, int conns_n2, int refused, int s
 	return j;
 }
 
-static void rates(void **state)
+static void rates(void **)
 {
 	JSON_CLEAN before = answer(10, 100, 7, 1, 5);
 	JSON_CLEAN after = answer(12, 120, 9, 5, 8);
 	JSON_CLEAN rows = top_rows(before, after, false);
 	const json_t *service = json_array_get(rows, 0), *task = json_array_get(rows, 1),
 		     *drop = json_array_get(rows, 2);
-	(void)state;
 	assert_int_equal(json_array_size(rows), 3);
 	assert_string_equal(js(service, "Kind"), "service");
 	assert_string_equal(js(service, "Connections"), "11");
@@ -63,7 +62,7 @@ static void rates(void **state)
 }
 
 /* The counters of a restarted task begin at zero. A node with only one answer has no rates yet. */
-static void beginnings(void **state)
+static void beginnings(void **)
 {
 	JSON_CLEAN before = answer(10, 100, 7, 0, 5);
 	JSON_CLEAN after = answer(11, 4, 7, 0, 5);
@@ -71,14 +70,13 @@ static void beginnings(void **state)
 	JSON_CLEAN rows = top_rows(before, after, true);
 	JSON_CLEAN first = top_rows(none, after, false);
 	JSON_CLEAN same = top_rows(after, after, false);
-	(void)state;
 	assert_int_equal(json_array_size(rows), 1);
 	assert_string_equal(js(json_array_get(rows, 0), "Connections"), "4.0");
 	assert_string_equal(js(json_array_get(first, 0), "Connections"), "0");
 	assert_string_equal(js(json_array_get(same, 0), "Connections"), "0");
 }
 
-static void autoscaled_services(void **state)
+static void autoscaled_services(void **)
 {
 	JSON_CLEAN rows = json_array();
 	JSON_CLEAN services =
@@ -90,7 +88,6 @@ static void autoscaled_services(void **state)
 	                   "\"MilliCPUs\":500}]}},{\"Stats\":{\"Loads\":[{\"ID\":\"s\",\"OpenConnections\":212,"
 	                   "\"MilliConnectionsPerSecond\":7000}]}},{\"Error\":\"gone\"}]}",
 	                   0, NULL);
-	(void)state;
 	top_add_scaled(rows, services, stats);
 	const json_t *row = json_array_get(rows, 0);
 	assert_int_equal(json_array_size(rows), 1);
@@ -129,7 +126,7 @@ static void has_row(const json_t *rows, size_t i, const char *want)
 #define SHOP "{'Name':'shop.test','ServiceID':'s','Service':'shop',"
 
 /* The daemon of the second node restarts between the answers. */
-static void requests_of_names(void **state)
+static void requests_of_names(void **)
 {
 	JSON_CLEAN before = names(10, SHOP "'Codes':{'200':100},'Milliseconds':500,'Within':{'5':100}}",
 	                          SHOP "'Codes':{'200':1,'404':900},'Milliseconds':9,'Within':{'2':901}}");
@@ -140,7 +137,6 @@ static void requests_of_names(void **state)
 	              SHOP "'Codes':{'200':16},'Milliseconds':20,'Within':{'2':16}}");
 	JSON_CLEAN rows = top_rows(before, after, false);
 	JSON_CLEAN same = top_name_rows(before, before);
-	(void)state;
 	assert_int_equal(json_array_size(rows), 3);
 	has_row(rows, 0, "shop.test|shop|100|98|0|0|1.5|20.0ms|<=5ms|<=2.5s|");
 	has_row(rows, 1, "shop.test|(proxy)|1.0|0|1.0|0|0||||");
@@ -161,7 +157,7 @@ static json_t *callers(int second, const char *n1, const char *n2)
 
 #define WEB "{'Caller':'web','ServiceID':'s','Service':'api',"
 
-static void requests_of_callers(void **state)
+static void requests_of_callers(void **)
 {
 	JSON_CLEAN before = callers(10, WEB "'Codes':{'200':10},'Failed':2,'GRPCErrors':{'UNAVAILABLE':2}}", "");
 	JSON_CLEAN after =
@@ -170,7 +166,6 @@ static void requests_of_callers(void **state)
 	                    "api','Codes':{'200':2}}");
 	JSON_CLEAN rows = top_rows(before, after, true);
 	JSON_CLEAN of_names = top_name_rows(before, after);
-	(void)state;
 	assert_int_equal(json_array_size(rows), 2);
 	has_row(rows, 0, "|api|12|10|0|0|2.0|7.0ms|<=10ms|<=10ms|");
 	assert_string_equal(js(json_array_get(rows, 0), "Caller"), "web");

@@ -27,7 +27,7 @@ static void assert_json(const json_t *got, const char *text)
 
 #define RUNS(image, placement) "{'TaskTemplate':{'ContainerSpec':{'Image':'" image "'},'Placement':{" placement "}}}"
 
-static void only_the_edit_is_applied(void **state)
+static void only_the_edit_is_applied(void **)
 {
 	/* opened, edited, live, result */
 	static const char *const rows[][4] = {
@@ -52,7 +52,6 @@ static void only_the_edit_is_applied(void **state)
 		{ RUNS("a:1", ""), RUNS("a:2", ""), RUNS("a:1@d", "'Platforms':[1]"), RUNS("a:2", "") },
 		{ RUNS("a:1@d", ""), RUNS("a:1", ""), RUNS("a:1@d", ""), RUNS("a:1", "") },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		JSON_CLEAN opened = parse(rows[i][0]);
 		JSON_CLEAN edited = parse(rows[i][1]);
@@ -62,13 +61,12 @@ static void only_the_edit_is_applied(void **state)
 	}
 }
 
-static void a_removed_service_returns_only_if_it_is_edited(void **state)
+static void a_removed_service_returns_only_if_it_is_edited(void **)
 {
 	JSON_CLEAN opened = parse("{'networks':[{'name':'n'}],'services':[{'key':'a','body':{'Name':'a'}},{'key':'b','"
 	                          "body':{'Name':'b'}}]}");
 	JSON_CLEAN edited = json_deep_copy(opened);
 	JSON_CLEAN specs = json_object();
-	(void)state;
 	jset(json_array_get(jo(edited, "services"), 1), "body.X", json_true());
 	JSON_CLEAN plan = merge_plan(opened, edited, specs);
 	assert_json(plan, "{'networks':[],'services':[{'key':'b','body':{'Name':'b','X':true}}]}");

@@ -43,12 +43,11 @@ static size_t count_new(json_t *before, json_t *after)
 	return n;
 }
 
-static void a_change_renews_one_part(void **state)
+static void a_change_renews_one_part(void **)
 {
 	static const char stack[] = "a-name-of-fifty-characters-which-is-the-longest-01";
 	char dir[] = "/tmp/mesh-pack-XXXXXX";
 
-	(void)state;
 	assert_non_null(mkdtemp(dir));
 	for (int i = 1; i <= 30; i++)
 		write_file(dir, i, 200 << 10, 0644);
@@ -66,14 +65,13 @@ static void a_change_renews_one_part(void **state)
 	assert_in_range(count_new(first, changed), 1, 2);
 }
 
-static void the_limit_is_for_all_mounts_together(void **state)
+static void the_limit_is_for_all_mounts_together(void **)
 {
 	char dir[] = "/tmp/mesh-pack-XXXXXX";
 	JSON_CLEAN answer = json_object();
 	struct mesh_err err = { 0 };
 	struct pack p = { 0 };
 
-	(void)state;
 	assert_non_null(mkdtemp(dir));
 	write_file(dir, 1, 5 << 20, 0644);
 	CLEAN_CLOSE int fd = open(dir, O_RDONLY | O_CLOEXEC);
@@ -88,13 +86,12 @@ static void the_limit_is_for_all_mounts_together(void **state)
 }
 
 /* With other bytes, the first deploy after an upgrade would restart each service that has mounted files. */
-static void an_archive_has_the_bytes_of_the_last_release(void **state)
+static void an_archive_has_the_bytes_of_the_last_release(void **)
 {
 	CLEAN_BUF struct buf archive = { 0 };
 	char long_name[101] = "";
 	uint8_t hash[SHA256_BYTES];
 
-	(void)state;
 	memset(long_name, 'n', 100);
 	tar_put_entry(&archive, "d", S_IFDIR | 0755, NULL, 0);
 	tar_put_entry(&archive, "d/f", S_IFREG | 0644, "text", 4);

@@ -11,13 +11,12 @@ static const char stack_text[] =
 	"configs: {c: {file: bytes}}\n"
 	"secrets: {a: {file: key}, b: {environment: TOKEN}, c: {content: '${TOKEN:-default}'}}\n";
 
-static const char *machine_variable(void *arg, const char *name)
+static const char *machine_variable(void *, const char *name)
 {
-	(void)arg;
 	return streq(name, "TAG") ? "1" : streq(name, "TOKEN") ? "hush" : NULL;
 }
 
-static int machine_read(void *arg, const char *path, size_t max, struct buf *out, struct mesh_err *err)
+static int machine_read(void *, const char *path, size_t, struct buf *out, struct mesh_err *err)
 {
 	static const char *const files[][2] = {
 		{ "/w/key", "hush" },
@@ -26,7 +25,6 @@ static int machine_read(void *arg, const char *path, size_t max, struct buf *out
 		{ "/w/part/c.yml", "services: {p: {image: a, user: $WORD}}\nsecrets: {d: {environment: PASSWORD}}" },
 	};
 
-	(void)arg, (void)max;
 	for (size_t i = 0; i < ARRAY_SIZE(files); i++)
 		if (streq(files[i][0], path)) {
 			buf_puts(out, files[i][1]);
@@ -35,9 +33,8 @@ static int machine_read(void *arg, const char *path, size_t max, struct buf *out
 	return mesh_fail(err, -ENOENT, "open %s", path);
 }
 
-static bool machine_lacks(void *arg, const char *path)
+static bool machine_lacks(void *, const char *path)
 {
-	(void)arg;
 	return streq(path, "/w/new");
 }
 
@@ -55,7 +52,7 @@ static json_t *recorded_plan(struct source_recorder *r)
 	return plan;
 }
 
-static void replay_keeps_secrets_and_gives_the_same(void **state)
+static void replay_keeps_secrets_and_gives_the_same(void **)
 {
 	struct source_recorder first = { .from = { .env = { machine_variable, NULL },
 		                                   .read = machine_read,
@@ -66,7 +63,6 @@ static void replay_keeps_secrets_and_gives_the_same(void **state)
 	JSON_CLEAN again = recorded_plan(&second);
 	CLEAN_FREE char *record = json_dumps(first.record, 0);
 
-	(void)state;
 	assert_null(strstr(record, "hush"));
 	assert_true(json_equal(first.record, second.record));
 	assert_true(json_equal(jo(plan, "services"), jo(again, "services")));

@@ -23,7 +23,7 @@
 
 /* ---- placeholders ---- */
 
-static void test_template(void **state)
+static void test_template(void **)
 {
 	struct str_map labels = { 0 };
 	smap_set(&labels, "tier", "gold");
@@ -59,7 +59,6 @@ static void test_template(void **state)
 		{ "{{.Service.Name", NULL },
 		{ "{{}}", NULL },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
 		char *out = NULL;
 		struct mesh_err err = { 0 };
@@ -72,13 +71,12 @@ static void test_template(void **state)
 	smap_clear(&labels);
 }
 
-static bool find_three(void *arg, enum tmpl_what what, const char *name, struct bytes *out)
+static bool find_three(void *, enum tmpl_what what, const char *name, struct bytes *out)
 {
 	static const struct {
 		enum tmpl_what what;
 		const char *name, *value;
 	} there[] = { { TMPL_ENV, "A", "1" }, { TMPL_SECRET, "pw", "\xff{{x}}" }, { TMPL_CONFIG, "/c", "text" } };
-	(void)arg;
 	for (size_t i = 0; i < ARRAY_SIZE(there); i++)
 		if (there[i].what == what && !strcmp(there[i].name, name)) {
 			*out = (struct bytes){ (uint8_t *)there[i].value, strlen(there[i].value) };
@@ -88,7 +86,7 @@ static bool find_three(void *arg, enum tmpl_what what, const char *name, struct 
 }
 
 /* Functions that only configs and secrets may use; error texts are the engine's. */
-static void test_template_of_a_file(void **state)
+static void test_template_of_a_file(void **)
 {
 	static const struct {
 		const char *in, *out, *error;
@@ -104,7 +102,6 @@ static void test_template_of_a_file(void **state)
 	};
 	const struct tmpl_vars v = { .service_name = "web" };
 	const struct tmpl_sources sources = { find_three, NULL };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
 		struct buf out = { 0 };
 		struct mesh_err err = { 0 };
@@ -133,7 +130,7 @@ static void test_template_of_a_file(void **state)
 static const char passwd[] = "root:x:0:0:root:/root:/bin/sh\nbob:x:1000:100::/home/bob:/bin/sh\nshort:x\n";
 static const char group[] = "root:x:0:\nusers:x:100:\naudio:x:29:alice,bob\nvideo:x:44:bob\n";
 
-static void test_users(void **state)
+static void test_users(void **)
 {
 	static const struct {
 		const char *user;
@@ -157,7 +154,6 @@ static void test_users(void **state)
 		{ "4294967295", MESH_E_INVALID, 0, 0, 0, NULL },
 		{ "0:-1", MESH_E_INVALID, 0, 0, 0, NULL },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
 		struct oci_user u;
 		struct mesh_err err = { 0 };
@@ -177,9 +173,8 @@ static void test_users(void **state)
 }
 
 /* Opening a device can act on the node. A socket stands in for one: an attempt to open it ends with ENXIO. */
-static void test_only_regular_files_of_an_image_are_opened(void **state)
+static void test_only_regular_files_of_an_image_are_opened(void **)
 {
-	(void)state;
 	assert_int_equal(mknod("group", S_IFSOCK | 0600, 0), 0);
 	assert_int_equal(oci_open_file_in_root(dir, "/group"), -EINVAL);
 	assert_null(oci_read_in_root(dir, "/group"));
@@ -205,9 +200,8 @@ static int clone_answer(const json_t *profile, uint64_t flags)
 	return -1;
 }
 
-static void test_clone_makes_no_namespaces(void **state)
+static void test_clone_makes_no_namespaces(void **)
 {
-	(void)state;
 	json_t *profile = oci_seccomp_default(0);
 	assert_non_null(profile);
 	assert_int_equal(clone_answer(profile, CLONE_VM | CLONE_FS), 0);
@@ -216,9 +210,8 @@ static void test_clone_makes_no_namespaces(void **state)
 	json_decref(profile);
 }
 
-static void test_signals(void **state)
+static void test_signals(void **)
 {
-	(void)state;
 	assert_int_equal(oci_signal_parse("SIGTERM"), 15);
 	assert_int_equal(oci_signal_parse("quit"), 3);
 	assert_int_equal(oci_signal_parse("9"), 9);
@@ -235,9 +228,8 @@ static void test_signals(void **state)
 
 #define S NS_PER_SEC
 
-static void test_health_counting(void **state)
+static void test_health_counting(void **)
 {
-	(void)state;
 	const struct md_health h = { .interval = 30 * S, .start_interval = 5 * S, .retries = 3 };
 	struct health_count c;
 	health_begin(&c, &h, 1000 * S);
@@ -268,9 +260,8 @@ static void test_health_counting(void **state)
 	assert_int_equal(c.verdict, HEALTH_UNHEALTHY);
 }
 
-static void test_the_latest_check_counts_whatever_the_retries(void **state)
+static void test_the_latest_check_counts_whatever_the_retries(void **)
 {
-	(void)state;
 	const struct md_health h = { .interval = 10 * S, .retries = 60 };
 	struct health_count c;
 	health_begin(&c, &h, 0);
@@ -286,13 +277,12 @@ static void test_the_latest_check_counts_whatever_the_retries(void **state)
 	assert_int_equal(health_last_check(&c, 110 * S), MD_CHECK_PASSED);
 }
 
-static void test_health_inherits(void **state)
+static void test_health_inherits(void **)
 {
 	char *image_test[] = { (char *)"CMD", (char *)"true" }, *none[] = { (char *)"NONE" };
 	const struct md_health image = { .test = { image_test, 2 }, .interval = 7 * S };
 	const struct md_health off = { .test = { none, 1 } }, slower = { .timeout = 2 * S };
 	struct md_health out;
-	(void)state;
 	assert_false(oci_health(NULL, NULL, &out));
 	assert_false(oci_health(&off, &image, &out));
 	assert_false(oci_health(&slower, NULL, &out));
@@ -319,11 +309,10 @@ static size_t drain(struct log_reader *r, struct buf *out)
 	return n;
 }
 
-static void test_log_partial_and_long(void **state)
+static void test_log_partial_and_long(void **)
 {
 	struct log_reader r;
 	struct buf b = { 0 };
-	(void)state;
 	reopen((struct logw_conf){ .max = 0, .files = 1 });
 	logw_put(&w, 0, "hel", 3, 1700000000123456789LL);
 	logw_put(&w, 1, "oops\n", 5, 1700000000123456789LL);
@@ -352,11 +341,10 @@ static void test_log_partial_and_long(void **state)
 }
 
 /* A reader that is several rotations behind still reads every line that is kept. */
-static void test_log_follow_over_rotation(void **state)
+static void test_log_follow_over_rotation(void **)
 {
 	struct log_reader r;
 	struct log_rec rec;
-	(void)state;
 	reopen((struct logw_conf){ .max = 2000, .files = 50 });
 	write_lines(0, 10);
 	log_reader_open(&r, dir, NULL, -1);
@@ -378,10 +366,9 @@ static void test_log_follow_over_rotation(void **state)
 	log_reader_close(&r);
 }
 
-static void test_log_history_is_bounded(void **state)
+static void test_log_history_is_bounded(void **)
 {
 	struct log_reader r;
-	(void)state;
 	reopen((struct logw_conf){ .max = 1000, .files = 3 });
 	write_lines(0, 1000);
 	assert_int_equal(access("log.2", F_OK), 0);
@@ -392,13 +379,12 @@ static void test_log_history_is_bounded(void **state)
 	log_reader_close(&r);
 }
 
-static void test_log_tail(void **state)
+static void test_log_tail(void **)
 {
 	static const struct {
 		int64_t tail;
 		size_t lines;
 	} table[] = { { 0, 0 }, { 1, 1 }, { 5, 5 }, { 77, 77 }, { 500, 500 }, { 501, 500 }, { -1, 500 } };
-	(void)state;
 	reopen((struct logw_conf){ .max = 2000, .files = 100 });
 	write_lines(0, 500);
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
@@ -413,11 +399,10 @@ static void test_log_tail(void **state)
 	}
 }
 
-static void test_log_none_yet(void **state)
+static void test_log_none_yet(void **)
 {
 	struct log_reader r;
 	struct log_rec rec;
-	(void)state;
 	log_reader_open(&r, dir, NULL, 10);
 	assert_int_equal(log_reader_next(&r, &rec), 0);
 	reopen((struct logw_conf){ .max = 0, .files = 1 });

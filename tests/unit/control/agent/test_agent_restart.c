@@ -197,9 +197,8 @@ static void test_killed_monitor(void **state)
 
 /* ---- containers ---- */
 
-static bool count_one(void *arg, const struct agent_container *c)
+static bool count_one(void *arg, const struct agent_container *)
 {
-	(void)c;
 	++*(int *)arg;
 	return true;
 }

@@ -9,9 +9,8 @@
 #include "control/agent/oci/parts.h"
 #include "tests/support/test.h"
 
-static void texts_of_devices(void **state)
+static void texts_of_devices(void **)
 {
-	(void)state;
 	static const char *const rows[][2] = {
 		{ "/dev/a", "/dev/a /dev/a rwm" },
 		{ "/dev/a:r", "/dev/a /dev/a r" },
@@ -105,9 +104,8 @@ static void files_of_cdi(void **state)
 	expect(dirs, "a.b/card=0", "{\"env\":[\"LATER=1\"]}");
 }
 
-static void only_limits_become_unlimited(void **state)
+static void only_limits_become_unlimited(void **)
 {
-	(void)state;
 	CLEAN_FREE char *text =
 		oci_for_runtime("{\"hard\":-1,\"soft\":-1,\"swap\":-1,\"env\":[\"A={\\\"hard\\\":-1}\"]}");
 	assert_string_equal(text, "{\"hard\":18446744073709551615,\"soft\":18446744073709551615,\"swap\":-1,"
@@ -129,9 +127,8 @@ static bool allows(uint64_t caps, const char *call)
 	return yes && !no;
 }
 
-static void capabilities_bring_their_calls(void **state)
+static void capabilities_bring_their_calls(void **)
 {
-	(void)state;
 	static const char *const rows[][2] = {
 		{ "BPF", "bpf" },         { "PERFMON", "perf_event_open" },
 		{ "SYS_ADMIN", "bpf" },   { "SYS_ADMIN", "quotactl_fd" },

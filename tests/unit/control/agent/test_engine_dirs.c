@@ -27,10 +27,9 @@ static void make(const char *path)
 	assert_int_equal(fs_make_dirs(path, 0700, NULL), 0);
 }
 
-static void sources(void **state)
+static void sources(void **)
 {
 	char dir[] = "/tmp/mesh-engine-XXXXXX";
-	(void)state;
 	assert_true(mkdtemp(dir) && !chdir(dir));
 	make("own/volumes/db/_data");
 	make("own/containers");

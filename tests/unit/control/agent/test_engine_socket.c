@@ -20,9 +20,8 @@
 
 static char dir[] = "/tmp/mesh-engine-XXXXXX", at[64];
 
-static int begin(void **state)
+static int begin(void **)
 {
-	(void)state;
 	strcpy(dir + sizeof(dir) - 7, "XXXXXX");
 	if (!mkdtemp(dir))
 		return -1;
@@ -30,17 +29,15 @@ static int begin(void **state)
 	return 0;
 }
 
-static int end(void **state)
+static int end(void **)
 {
-	(void)state;
 	fs_remove_tree(dir);
 	return 0;
 }
 
-static void free_path_leads_here(void **state)
+static void free_path_leads_here(void **)
 {
 	char to[PATH_MAX] = "";
-	(void)state;
 	assert_false(engine_socket_foreign(at, OWN));
 	assert_int_equal(engine_socket_link(at, OWN), 0);
 	assert_true(readlink(at, to, sizeof(to) - 1) > 0);
@@ -50,10 +47,9 @@ static void free_path_leads_here(void **state)
 	assert_int_equal(engine_socket_link("/nonexistent/docker.sock", OWN), -ENOENT);
 }
 
-static void another_engine_stays(void **state)
+static void another_engine_stays(void **)
 {
 	char to[PATH_MAX] = "";
-	(void)state;
 	assert_int_equal(symlink("/run/podman/podman.sock", at), 0);
 	assert_int_equal(engine_socket_link(at, OWN), 1);
 	assert_true(engine_socket_foreign(at, OWN));

@@ -11,9 +11,8 @@
 static char dir[32], data[48], other[48];
 static struct folder_proof proof;
 
-static int make_dir(void **state)
+static int make_dir(void **)
 {
-	(void)state;
 	strcpy(dir, "/tmp/mesh-proof-XXXXXX");
 	if (!mkdtemp(dir))
 		return -1;
@@ -23,9 +22,8 @@ static int make_dir(void **state)
 	return 0;
 }
 
-static int remove_dir(void **state)
+static int remove_dir(void **)
 {
-	(void)state;
 	sch_clear(&folder_proof_schema, &proof);
 	return shell("rm -r %s", dir);
 }
@@ -38,9 +36,8 @@ static void prove(const char *command, bool written)
 	assert_false(folder_proof_missing(&proof, data));
 }
 
-static void a_renamed_folder_is_missing_and_is_found(void **state)
+static void a_renamed_folder_is_missing_and_is_found(void **)
 {
-	(void)state;
 	prove("mkdir data && echo 1 >data/rows", true);
 	in_dir("test $(ls -A data) = rows && mv data other");
 	assert_true(folder_proof_missing(&proof, data));
@@ -53,9 +50,8 @@ static void a_renamed_folder_is_missing_and_is_found(void **state)
 	assert_false(folder_proof_missing(&proof, data));
 }
 
-static void a_copy_that_keeps_times_is_the_same_data(void **state)
+static void a_copy_that_keeps_times_is_the_same_data(void **)
 {
-	(void)state;
 	prove("mkdir data && echo 1 >data/rows && touch -d @1000000000 data/rows", true);
 	in_dir("cp -r data other");
 	assert_false(folder_proof_matches(&proof, other));
@@ -63,9 +59,8 @@ static void a_copy_that_keeps_times_is_the_same_data(void **state)
 	assert_false(folder_proof_missing(&proof, data));
 }
 
-static void a_new_directory_with_the_same_inode_is_another_one(void **state)
+static void a_new_directory_with_the_same_inode_is_another_one(void **)
 {
-	(void)state;
 	prove("mkdir data && echo 1 >data/rows", true);
 	in_dir("sleep 0.02 && rm -r data && mkdir data");
 	assert_true(folder_proof_missing(&proof, data));
@@ -74,17 +69,15 @@ static void a_new_directory_with_the_same_inode_is_another_one(void **state)
 	assert_false(folder_proof_missing(&proof, data));
 }
 
-static void a_task_may_empty_its_folder(void **state)
+static void a_task_may_empty_its_folder(void **)
 {
-	(void)state;
 	prove("mkdir data && echo 1 >data/rows", true);
 	in_dir("rm data/rows");
 	assert_false(folder_proof_missing(&proof, data));
 }
 
-static void the_owner_may_replace_what_no_task_has_written(void **state)
+static void the_owner_may_replace_what_no_task_has_written(void **)
 {
-	(void)state;
 	prove("mkdir data && echo 1 >data/page", false);
 	in_dir("mv data other && mkdir data && touch data/.gitkeep");
 	assert_true(folder_proof_missing(&proof, data));
@@ -92,17 +85,15 @@ static void the_owner_may_replace_what_no_task_has_written(void **state)
 	assert_false(folder_proof_missing(&proof, data));
 }
 
-static void a_folder_that_never_had_files_is_not_missed(void **state)
+static void a_folder_that_never_had_files_is_not_missed(void **)
 {
-	(void)state;
 	prove("mkdir data", false);
 	in_dir("rmdir data");
 	assert_false(folder_proof_missing(&proof, data));
 }
 
-static void a_folder_of_another_file_system_is_not_deleted(void **state)
+static void a_folder_of_another_file_system_is_not_deleted(void **)
 {
-	(void)state;
 	prove("mkdir data && echo 1 >data/rows", true);
 	in_dir("rm -r data");
 	proof.file_system++;
@@ -110,9 +101,8 @@ static void a_folder_of_another_file_system_is_not_deleted(void **state)
 	assert_false(folder_proof_deleted(&proof, data));
 }
 
-static void a_link_leads_to_the_same_directory_and_a_copy_does_not(void **state)
+static void a_link_leads_to_the_same_directory_and_a_copy_does_not(void **)
 {
-	(void)state;
 	prove("mkdir data && echo 1 >data/rows", true);
 	in_dir("ln -s data other");
 	assert_true(folder_proof_is_at(&proof, other));
@@ -120,9 +110,8 @@ static void a_link_leads_to_the_same_directory_and_a_copy_does_not(void **state)
 	assert_false(folder_proof_is_at(&proof, other));
 }
 
-static void an_inner_disk_is_missed_until_its_mount_point_has_files(void **state)
+static void an_inner_disk_is_missed_until_its_mount_point_has_files(void **)
 {
-	(void)state;
 	prove("mkdir -p data/disk && echo 1 >data/rows", true);
 	strs_add(&proof.disks, "/disk");
 	assert_true(folder_proof_missing(&proof, data));
@@ -131,10 +120,9 @@ static void an_inner_disk_is_missed_until_its_mount_point_has_files(void **state
 	assert_false(folder_proof_missing(&proof, data));
 }
 
-static void a_single_file_may_be_saved_anew(void **state)
+static void a_single_file_may_be_saved_anew(void **)
 {
 	SCH_LOCAL(wire_path, look);
-	(void)state;
 	prove("echo 12 >data", true);
 	folder_look(data, &look);
 	assert_true(proof.file && look.file && look.has_files);

@@ -11,7 +11,7 @@ static void tell(struct agent *a, struct dp_network *n, bool del)
 	agent_overlays_take(a, &(struct dp_delta){ .changes = { &c, 1 } });
 }
 
-static void a_network_is_known_while_a_container_is_on_it(void **state)
+static void a_network_is_known_while_a_container_is_on_it(void **)
 {
 	char dir[] = "/tmp/mesh-overlays-XXXXXX", name[] = "blue", subnet[] = "10.0.1.0/24";
 	struct agent a = { .run_dir = mkdtemp(dir) };
@@ -22,7 +22,6 @@ static void a_network_is_known_while_a_container_is_on_it(void **state)
 	struct dp_network n = { .id = { ID }, .object = { object.data, object.len } };
 	struct md_attachment on = { .network = { ID } };
 	struct atask stopped = { .rec.task.attachments = { &on, 1 } };
-	(void)state;
 	tell(&a, &n, false);
 	assert_string_equal(md_network_subnet(agent_find_overlay(&a, "blue")), subnet);
 	n.object = (struct bytes){ (uint8_t[]){ 0xff }, 1 }; /* A damaged description changes nothing. */

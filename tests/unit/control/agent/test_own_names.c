@@ -13,12 +13,11 @@ static void assert_text(const struct md_task *t, const char *hosts, bool wanted,
 	assert_string_equal(text, want);
 }
 
-static void names_come_and_go_and_other_lines_stay(void **state)
+static void names_come_and_go_and_other_lines_stay(void **)
 {
 	static const char with[] = "::1\tlocalhost\n10.0.2.7\tshop_db" MARK "10.0.2.7\tdb" MARK;
 	struct md_task t = { .service_name = xstrdup("shop_db"), .spec.container = XNEW(struct md_container_spec) };
 	struct md_attachment *on = LIST_ADD(&t.attachments);
-	(void)state;
 	strs_add(&on->addresses, "10.0.2.7/24");
 	strs_add(&on->aliases, "db");
 	strs_add(&on->aliases, "*.db");

@@ -4,7 +4,7 @@
 #include "control/model/volumes/plugins.h"
 #include "tests/support/test.h"
 
-static void spec_files_give_addresses(void **state)
+static void spec_files_give_addresses(void **)
 {
 	static const struct {
 		const char *text, *host; /* host NULL: it is refused */
@@ -21,7 +21,6 @@ static void spec_files_give_addresses(void **state)
 		{ "unix://a.sock" },
 		{ "" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct plugin_address to;
 		int rc = plugin_spec_parse(rows[i].text, strlen(rows[i].text), *rows[i].text == '{', &to, NULL);
@@ -34,7 +33,7 @@ static void spec_files_give_addresses(void **state)
 	}
 }
 
-static void answers_give_a_path_or_a_reason(void **state)
+static void answers_give_a_path_or_a_reason(void **)
 {
 	static const struct {
 		int status, rc;
@@ -49,7 +48,6 @@ static void answers_give_a_path_or_a_reason(void **state)
 		{ 200, MESH_E_PROTOCOL, "{\"Volumes\":[", "the answer is no JSON object" },
 		{ 200, MESH_E_PROTOCOL, "{\"Volumes\":1}", "Volumes is no list of at most 10000" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct plugin_answer a = { 0 };
 		struct mesh_err err = { 0 };
@@ -60,10 +58,9 @@ static void answers_give_a_path_or_a_reason(void **state)
 	}
 }
 
-static void local_data_keeps_its_name_against_a_later_plugin(void **state)
+static void local_data_keeps_its_name_against_a_later_plugin(void **)
 {
 	SCH_LOCAL(md_volume, v);
-	(void)state;
 	*LIST_ADD(&v.copies) =
 		(struct md_volume_copy){ .reported = true, .shared = true, .driver = xstrdup("disk"), .created_at = 2 };
 	struct md_volume_copy *local = LIST_ADD(&v.copies);

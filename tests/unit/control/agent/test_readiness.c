@@ -4,12 +4,11 @@
 #include "control/model/labels/ready.h"
 #include "tests/support/test.h"
 
-static void only_a_new_verdict_is_reported_at_once(void **state)
+static void only_a_new_verdict_is_reported_at_once(void **)
 {
 	SCH_LOCAL(md_task_status, status);
 	struct readiness_pace pace = { 0 };
 	int writes = 0;
-	(void)state;
 
 	for (int second = 1; second <= 3600; second++) {
 		CLEAN_FREE char *output = xasprintf("lag %d", second);
@@ -30,7 +29,7 @@ static void only_a_new_verdict_is_reported_at_once(void **state)
 	assert_false(readiness_take(&status, &pace, &passed));
 }
 
-static void only_an_array_runs_without_a_shell(void **state)
+static void only_an_array_runs_without_a_shell(void **)
 {
 	static const struct {
 		const char *command, *first_word; /* A command without a first word is refused. */
@@ -46,7 +45,6 @@ static void only_an_array_runs_without_a_shell(void **state)
 		{ "[\"/app\", 1]" },
 		{ "['/app']" },
 	};
-	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct str_map labels = { 0 };

@@ -92,7 +92,7 @@ static void play(struct tk *t, const char *events, const char *want)
 
 #define UP "run image prepared created attached started"
 
-static void test_moves(void **state)
+static void test_moves(void **)
 {
 	static const struct {
 		bool health, ports;
@@ -178,7 +178,6 @@ static void test_moves(void **state)
 		{ 0, 0, UP " exit7 remove", "forget" },
 		{ 0, 0, UP " exit7 remove remove", "" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
 		struct tk t = { .has_health = table[i].health, .has_ports = table[i].ports, .grace_ms = 5000 };
 		play(&t, table[i].events, table[i].want);
@@ -186,9 +185,8 @@ static void test_moves(void **state)
 }
 
 /* A failed health check of a standalone container is shown, but does not delay or end it. */
-static void test_standalone(void **state)
+static void test_standalone(void **)
 {
-	(void)state;
 	struct tk t = { .has_health = true, .standalone = true, .grace_ms = 5000 };
 	play(&t, UP, "timer:0 status:running/serving health");
 	play(&t, "healthy", "");
@@ -200,7 +198,7 @@ static void test_standalone(void **state)
 }
 
 /* Proxies dial every task that is running, so one that will listen is starting until it does. */
-static void test_awaited(void **state)
+static void test_awaited(void **)
 {
 	static const struct {
 		bool health, ports;
@@ -219,7 +217,6 @@ static void test_awaited(void **state)
 		{ 0, 1, 15000, UP " timeout timeout", "timer:0 status:running/serving" },
 		{ 1, 0, 60000, UP " listening", "" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
 		struct tk t = { .has_health = table[i].health,
 			        .has_ports = table[i].ports,
@@ -240,7 +237,7 @@ static void play_rows(const struct row *rows, size_t n)
 		play(&(struct tk){ .grace_ms = 30000 }, rows[i].events, rows[i].want);
 }
 
-static void test_last_data(void **state)
+static void test_last_data(void **)
 {
 	static const struct row table[] = {
 		{ UP " ended", "health_stop timer:30000 status:running/starting deliver" },
@@ -257,11 +254,10 @@ static void test_last_data(void **state)
 		{ UP " stop+drained flows timeout ended", "health_stop timer:1000 deliver" },
 		{ "run image prepared ended", "release" },
 	};
-	(void)state;
 	play_rows(table, ARRAY_SIZE(table));
 }
 
-static void test_the_machine_shuts_down(void **state)
+static void test_the_machine_shuts_down(void **)
 {
 	static const struct row table[] = {
 		{ UP " halt", "timer:30000 flows" },
@@ -276,7 +272,6 @@ static void test_the_machine_shuts_down(void **state)
 		{ "run image halt prepared", "status:ready" },
 		{ "ready image prepared halt run", "" },
 	};
-	(void)state;
 	play_rows(table, ARRAY_SIZE(table));
 	play(&(struct tk){ .grace_ms = 0 }, UP " stop+drained", "timer:2000 flows");
 	play(&(struct tk){ .grace_ms = 30000, .standalone = true }, UP " halt", "health_stop signal timer:30000");
@@ -284,9 +279,8 @@ static void test_the_machine_shuts_down(void **state)
 	     "health_stop detach status:failed(cut off: its machine has shut down) timer:0");
 }
 
-static void test_adopted(void **state)
+static void test_adopted(void **)
 {
-	(void)state;
 	struct tk t = { .phase = TK_RUN, .state = MD_TASK_RUNNING, .traffic = MD_TRAFFIC_SERVING, .attached = true };
 	play(&t, "started", "timer:0");
 	t = (struct tk){ .phase = TK_RUN, .state = MD_TASK_RUNNING, .traffic = MD_TRAFFIC_STARTING, .has_ports = true };
@@ -298,9 +292,8 @@ static void test_adopted(void **state)
 }
 
 /* With random events in any order, states only move forward, and a started shim is waited for. */
-static void test_random_walks(void **state)
+static void test_random_walks(void **)
 {
-	(void)state;
 	struct mesh_rng rng;
 	for (uint64_t seed = 0; seed < 3000; seed++) {
 		struct tk t = { .grace_ms = 100, .has_health = seed & 1, .has_ports = seed & 2 };
@@ -334,7 +327,7 @@ static void test_random_walks(void **state)
 	}
 }
 
-static void test_the_time_limit_is_reached(void **state)
+static void test_the_time_limit_is_reached(void **)
 {
 	static const struct row table[] = {
 		{ UP " overdue", "status:running/starting health_stop signal timer:30000" },
@@ -343,7 +336,6 @@ static void test_the_time_limit_is_reached(void **state)
 		{ UP " ended overdue exit0", "health_stop detach status:complete timer:0" },
 		{ UP " stop+drained flows overdue", "" },
 	};
-	(void)state;
 	play_rows(table, ARRAY_SIZE(table));
 }
 

@@ -16,9 +16,8 @@
 
 static char rows[] = "rows";
 
-static int on_a_new_disk(void **state)
+static int on_a_new_disk(void **)
 {
-	(void)state;
 	return unshare(CLONE_NEWNS) || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) ||
 	       mount("tmpfs", "/mnt", "tmpfs", 0, "size=256k") || chdir("/mnt") ||
 	       volume_make(VOLUMES, &(struct agent_volume){ rows, .created_at = ID }, NULL);
@@ -44,9 +43,8 @@ static bool is_usable(const struct md_stamp *expected)
 	return !md_copy_usable(rows, volume_find(VOLUMES, rows, &found), expected, NULL);
 }
 
-static void only_a_later_stamp_for_this_copy_is_written(void **state)
+static void only_a_later_stamp_for_this_copy_is_written(void **)
 {
-	(void)state;
 	assert_int_equal(stamp((struct md_stamp){ .id = ID, .generation = 5, .role = COPY_GIVEN_UP }), 5);
 	assert_int_equal(stamp((struct md_stamp){ .id = ID, .generation = 4 }), 5);
 	assert_int_equal(stamp((struct md_stamp){ .id = ID + 1, .generation = 9 }), 5);
@@ -66,9 +64,8 @@ static void make_pass(uint64_t series, uint64_t number)
 	assert_int_equal(volume_write_pass(VOLUMES, rows, ID, (struct md_pass){ series, number }, NULL), 0);
 }
 
-static void a_disk_has_the_passes_that_it_made(void **state)
+static void a_disk_has_the_passes_that_it_made(void **)
 {
-	(void)state;
 	make_pass(10, 3);
 	make_pass(10, 2);
 	make_pass(20, 9);
@@ -88,19 +85,17 @@ static void a_disk_has_the_passes_that_it_made(void **state)
 	assert_false(has_made(20, 1));
 }
 
-static void a_full_disk_takes_a_stamp(void **state)
+static void a_full_disk_takes_a_stamp(void **)
 {
 	static const char page[4096];
 	CLEAN_CLOSE int fd = open("full", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-	(void)state;
 	while (write(fd, page, sizeof(page)) > 0)
 		;
 	assert_int_equal(stamp((struct md_stamp){ .id = ID, .generation = 5, .role = COPY_GIVEN_UP }), 5);
 }
 
-static void a_volume_of_an_earlier_release_is_missed_too(void **state)
+static void a_volume_of_an_earlier_release_is_missed_too(void **)
 {
-	(void)state;
 	fs_remove_tree(VOLUMES ".known");
 	volumes_recover(VOLUMES);
 	assert_int_equal(rename(VOLUMES, "unmounted"), 0);
@@ -111,10 +106,9 @@ static void a_volume_of_an_earlier_release_is_missed_too(void **state)
 	assert_false(is_usable(&(struct md_stamp){ .id = ID }));
 }
 
-static void a_fill_that_was_cut_off_goes_on(void **state)
+static void a_fill_that_was_cut_off_goes_on(void **)
 {
 	const struct oci_copy copy = { (char[]){ VOLUMES "/rows/_data" }, (char[]){ "." }, (char[]){ "/app" } };
-	(void)state;
 	assert_int_equal(fs_make_dirs("image/app", 0750, NULL) | mkdir(VOLUMES "/rows/filling", 0700), 0);
 	put("image/app/a");
 	put("image/app/b");
@@ -128,7 +122,7 @@ static void a_fill_that_was_cut_off_goes_on(void **state)
 	assert_int_equal(fs_tree_bytes(copy.path), 2);
 }
 
-static void labels_of_standbys(void **state)
+static void labels_of_standbys(void **)
 {
 	static const struct {
 		const char *copies, *every, *failover, *error;
@@ -142,7 +136,6 @@ static void labels_of_standbys(void **state)
 		{ "2", "often", NULL, "from 1s" },
 		{ "2", "1m", "yes", "neither" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		CLEAN_SMAP struct str_map labels = { 0 };
 		struct mesh_err err = { 0 };
@@ -159,11 +152,10 @@ static void labels_of_standbys(void **state)
 	}
 }
 
-static void the_age_of_a_standby_is_limited(void **state)
+static void the_age_of_a_standby_is_limited(void **)
 {
 	CLEAN_SMAP struct str_map labels = { 0 };
 	struct md_standby wish;
-	(void)state;
 	smap_set(&labels, MD_LABEL_COPIES, "2");
 	smap_set(&labels, MD_LABEL_COPIES_EVERY, "1m");
 	assert_int_equal(md_standby_parse(&labels, &wish, NULL), 0);

@@ -31,7 +31,7 @@ static struct str_map options(const char *type, const char *device, const char *
 }
 
 /* The examples of Docker's manual, and the options for mount(8) that they give. */
-static void options_become_a_line_of_fstab(void **state)
+static void options_become_a_line_of_fstab(void **)
 {
 	static const struct {
 		const char *type, *device, *o, *server, *address, *line;
@@ -51,7 +51,6 @@ static void options_become_a_line_of_fstab(void **state)
 		{ "cifs", "//box/a b", "username=u", "box", "10.1.2.3", "//10.1.2.3/a\\040b /v cifs username=u 0 0\n" },
 		{ "ext4", "/dev/x", "addr=name", "", "", "/dev/x /v ext4 addr=name 0 0\n" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct str_map m = options(cases[i].type, cases[i].device, cases[i].o);
 		char server[256];
@@ -66,11 +65,10 @@ static void options_become_a_line_of_fstab(void **state)
 	}
 }
 
-static void what_is_no_option_is_refused(void **state)
+static void what_is_no_option_is_refused(void **)
 {
 	struct mesh_err err = { 0 };
 	struct str_map m = options("none", "/srv", "bind");
-	(void)state;
 	assert_int_equal(volume_kind_of(&m), VOLUME_BIND);
 	smap_set(&m, "size", "10g");
 	assert_int_equal(volume_options_check(&m, &err), MESH_E_INVALID);
@@ -83,13 +81,12 @@ static void what_is_no_option_is_refused(void **state)
 	assert_int_equal(volume_kind_of(&m), VOLUME_PLAIN);
 }
 
-static void half_written_ones_are_recovered(void **state)
+static void half_written_ones_are_recovered(void **)
 {
 	struct agent_volume v;
 	struct mesh_err err = { 0 };
 	struct stat st;
 	char dir[] = "/tmp/mesh-volumes-XXXXXX", path[128], file[128];
-	(void)state;
 	assert_non_null(mkdtemp(dir));
 	struct agent_volume spec = { .name = xstrdup("good"), .created_at = 1 };
 	assert_int_equal(volume_make(dir, &spec, &err), 0);
@@ -124,10 +121,9 @@ static void half_written_ones_are_recovered(void **state)
 	fs_remove_tree(known);
 }
 
-static void a_folder_that_cannot_be_read_is_not_empty(void **state)
+static void a_folder_that_cannot_be_read_is_not_empty(void **)
 {
 	struct rlimit usual;
-	(void)state;
 	assert_int_equal(getrlimit(RLIMIT_NOFILE, &usual), 0);
 	assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){ 0, usual.rlim_max }), 0);
 	bool empty = volume_empty("/");
@@ -136,10 +132,9 @@ static void a_folder_that_cannot_be_read_is_not_empty(void **state)
 	assert_true(volume_empty("/proc/missing"));
 }
 
-static void a_node_knows_the_folders_that_it_has_made(void **state)
+static void a_node_knows_the_folders_that_it_has_made(void **)
 {
 	char dir[] = "/tmp/mesh-binds-XXXXXX";
-	(void)state;
 	assert_non_null(mkdtemp(dir));
 	CLEAN_FREE char *above = xasprintf("%s/data", dir), *below = xasprintf("%s/data/db/", dir);
 	assert_int_equal(binds_make(dir, dir, NULL), 0);
@@ -177,9 +172,8 @@ static bool is_taken_for_made(int seconds)
 	return made;
 }
 
-static void a_folder_of_an_earlier_release_is_known_by_its_age(void **state)
+static void a_folder_of_an_earlier_release_is_known_by_its_age(void **)
 {
-	(void)state;
 	assert_true(is_taken_for_made(1));
 	assert_false(is_taken_for_made(-1) || is_taken_for_made(60));
 }

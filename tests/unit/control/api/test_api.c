@@ -3,9 +3,8 @@
 #include "base/text/base64.h"
 #include "tests/support/api_asks.h"
 
-static void ping_and_versions(void **state)
+static void ping_and_versions(void **)
 {
-	(void)state;
 	expect(200, "HEAD", "/_ping", NULL);
 	assert_string_equal(http_header(&client, "Api-Version"), "1.47");
 	assert_string_equal(http_header(&client, "Swarm"), "inactive");
@@ -24,11 +23,10 @@ static void ping_and_versions(void **state)
 	assert_non_null(strstr(body(), "mesh_test 1\n"));
 }
 
-static void outside_a_swarm(void **state)
+static void outside_a_swarm(void **)
 {
 	static const char *const paths[] = { "/nodes",  "/services?status=true", "/tasks", "/swarm", "/secrets",
 		                             "/configs" };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(paths); i++)
 		expect_message(503, "GET", paths[i], NULL,
 		               "This node is not a swarm manager. Use \\\"docker swarm init\\\"");
@@ -48,9 +46,8 @@ static void outside_a_swarm(void **state)
 	json_decref(j);
 }
 
-static void the_swarm(void **state)
+static void the_swarm(void **)
 {
-	(void)state;
 	expect_message(503, "POST", "/swarm/init", "{}", "already part of a swarm");
 	json_t *j = get("/swarm");
 	assert_true(strncmp(text_at(j, "JoinTokens.Worker"), "SWMTKN-1-", 9) == 0);
@@ -81,9 +78,8 @@ static void the_swarm(void **state)
 	"\"Networks\":[{\"Target\":\"mynet\"}]},\"Mode\":{\"Replicated\":{\"Replicas\":3}},"                           \
 	"\"EndpointSpec\":{\"Mode\":\"vip\",\"Ports\":[{\"TargetPort\":80,\"PublishedPort\":8080}]}}"
 
-static void a_service_lives(void **state)
+static void a_service_lives(void **)
 {
-	(void)state;
 	expect(201, "POST", "/networks/create", "{\"Name\":\"mynet\",\"Driver\":\"overlay\",\"Attachable\":true}");
 	char *net = created_id("Id");
 	expect(201, "POST", "/services/create", WEB);
@@ -151,11 +147,10 @@ static long long version_of(const char *path)
 	return v;
 }
 
-static void updates_and_rollback(void **state)
+static void updates_and_rollback(void **)
 {
 	char path[200];
 	json_t *j;
-	(void)state;
 	expect(201, "POST", "/services/create", SPEC("bb:1", 2));
 	wait_for("/services?status=true", "0.ServiceStatus.RunningTasks", "2");
 	snprintf(path, sizeof(path), "/services/up/update?version=%lld", version_of("/services/up"));
@@ -214,16 +209,15 @@ static void updates_and_rollback(void **state)
 	               "unrecognized Rollback option");
 }
 
-static void no_rollback_without_a_past(void **state)
+static void no_rollback_without_a_past(void **)
 {
 	char path[200];
-	(void)state;
 	expect(201, "POST", "/services/create", SPEC("bb:1", 1));
 	snprintf(path, sizeof(path), "/services/up/update?rollback=previous&version=%lld", version_of("/services/up"));
 	expect_message(400, "POST", path, "{}", "does not have a previous spec");
 }
 
-static void bad_specs(void **state)
+static void bad_specs(void **)
 {
 	static const struct {
 		int status;
@@ -289,7 +283,6 @@ static void bad_specs(void **state)
 		  "\"Mode\":{\"Replicated\":{},\"Global\":{}}}",
 		  "must specify only one service mode" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(t); i++)
 		expect_message(t[i].status, "POST", "/services/create", t[i].spec, t[i].message);
 	json_t *j = get("/services");
@@ -297,9 +290,8 @@ static void bad_specs(void **state)
 	json_decref(j);
 }
 
-static void unknown_fields_are_said(void **state)
+static void unknown_fields_are_said(void **)
 {
-	(void)state;
 	expect_message(
 		201, "POST", "/services/create",
 		"{\"Name\":\"a\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"b\",\"Devices\":[\"/dev/x\"]}}}",
@@ -327,9 +319,8 @@ static long long runs_of_job(const char *spec)
 	return n;
 }
 
-static void jobs_count(void **state)
+static void jobs_count(void **)
 {
-	(void)state;
 	expect(201, "POST", "/services/create", JOB(0));
 	wait_for("/services?status=true", "0.ServiceStatus.CompletedTasks", "5");
 	json_t *j = get("/services?status=true");
@@ -343,10 +334,9 @@ static void jobs_count(void **state)
 	wait_for("/services?status=true", "0.ServiceStatus.CompletedTasks", "5");
 }
 
-static void secrets_and_configs(void **state)
+static void secrets_and_configs(void **)
 {
 	char path[200];
-	(void)state;
 	expect(201, "POST", "/secrets/create", "{\"Name\":\"s1\",\"Labels\":{\"a\":\"b\"},\"Data\":\"czNj\"}");
 	char *id = created_id("ID");
 	expect_message(409, "POST", "/secrets/create", "{\"Name\":\"s1\",\"Data\":\"czNj\"}",
@@ -381,7 +371,7 @@ static void secrets_and_configs(void **state)
 }
 
 /* The largest data that is accepted and the smallest that is refused: the engine's limits. */
-static void sizes_and_names(void **state)
+static void sizes_and_names(void **)
 {
 	static const struct {
 		const char *kind;
@@ -389,7 +379,6 @@ static void sizes_and_names(void **state)
 	} kinds[] = { { "secret", 512000 }, { "config", 1024000 } };
 	char path[64], text[700], want[200];
 	struct buf b = { 0 };
-	(void)state;
 	for (size_t k = 0; k < 2; k++)
 		for (size_t size = kinds[k].max - 1; size <= kinds[k].max; size++) {
 			uint8_t *data = xcalloc(1, size);
@@ -423,7 +412,7 @@ static void sizes_and_names(void **state)
 }
 
 /* Settings without effect are refused by name. */
-static void swarm_specs_without_effect(void **state)
+static void swarm_specs_without_effect(void **)
 {
 	static const char *const refused[][2] = {
 		{ "\"CAConfig\":{\"NodeCertExpiry\":3599999999999}", "minimum certificate expiry time is: 1h0m0s" },
@@ -434,7 +423,6 @@ static void swarm_specs_without_effect(void **state)
 		  "TaskDefaults.LogDriver: a default log driver" },
 	};
 	char path[64], text[400];
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(refused); i++) {
 		snprintf(path, sizeof(path), "/swarm/update?version=%lld", version_of("/swarm"));
 		snprintf(text, sizeof(text), "{\"Name\":\"default\",%s}", refused[i][0]);
@@ -444,9 +432,8 @@ static void swarm_specs_without_effect(void **state)
 	expect(200, "POST", path, "{\"Name\":\"default\",\"CAConfig\":{\"NodeCertExpiry\":3600000000000}}");
 }
 
-static void networks_refused(void **state)
+static void networks_refused(void **)
 {
-	(void)state;
 	expect_message(501, "POST", "/networks/create", "{\"Name\":\"a\",\"Driver\":\"bridge\"}", "runs no containers");
 	expect_message(404, "POST", "/networks/create", "{\"Name\":\"a\",\"Driver\":\"weave\"}", "plugin weave");
 	expect_message(403, "POST", "/networks/create", "{\"Name\":\"host\",\"Driver\":\"overlay\"}",
@@ -469,10 +456,9 @@ static void networks_refused(void **state)
 }
 
 /* How full a network is, and an event before it is. */
-static void a_network_fills(void **state)
+static void a_network_fills(void **)
 {
 	char past[80];
-	(void)state;
 	expect(201, "POST", "/networks/create",
 	       "{\"Name\":\"s\",\"Driver\":\"overlay\",\"IPAM\":{\"Config\":[{\"Subnet\":\"10.78.0.0/28\"}]}}");
 	wait_for("/networks/s", "IPAM.Config.0.Gateway", "10.78.0.1");
@@ -489,10 +475,9 @@ static void a_network_fills(void **state)
 	expect_message(200, "GET", "/networks/s", NULL, "\"IPsInUse\":15,\"DynamicIPsAvailable\":1}");
 }
 
-static void nodes(void **state)
+static void nodes(void **)
 {
 	char path[200];
-	(void)state;
 	json_t *j = get("/nodes");
 	char *id = xstrdup(text_at(j, "0.ID"));
 	json_decref(j);
@@ -508,9 +493,8 @@ static void nodes(void **state)
 }
 
 /* The store names the leader a moment after it was elected. Answers name it at once. */
-static void the_leader_is_who_leads_now(void **state)
+static void the_leader_is_who_leads_now(void **)
 {
-	(void)state;
 	static const char *const paths[] = { "/nodes/n0", "/nodes" };
 	for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
 		expect_message(200, "GET", paths[i], NULL, "\"Leader\":true");
@@ -522,9 +506,8 @@ static void the_leader_is_who_leads_now(void **state)
 	}
 }
 
-static void others_may_be_faster(void **state)
+static void others_may_be_faster(void **)
 {
-	(void)state;
 	server.refuse = 5;
 	expect(201, "POST", "/services/create", SPEC("bb:1", 1));
 	server.refuse = 1000;
@@ -533,9 +516,8 @@ static void others_may_be_faster(void **state)
 	expect(200, "DELETE", "/services/up", NULL);
 }
 
-static void hostile_requests(void **state)
+static void hostile_requests(void **)
 {
-	(void)state;
 	char *big = xcalloc(1, (17u << 20) + 1);
 	memset(big, ' ', 17u << 20);
 	expect_message(413, "POST", "/services/create", big, "request body is larger");
@@ -564,9 +546,8 @@ static void hostile_requests(void **state)
 	expect(200, "GET", "/_ping", NULL);
 }
 
-static void local_calls_without_an_agent(void **state)
+static void local_calls_without_an_agent(void **)
 {
-	(void)state;
 	expect_message(200, "GET", "/containers/json?all=1", NULL, "[]");
 	expect_message(404, "GET", "/containers/web/json", NULL, "No such container: web");
 	expect_message(404, "GET", "/images/web/json", NULL, "no such image: web: No such image: web:latest");
@@ -581,20 +562,18 @@ static void local_calls_without_an_agent(void **state)
 	expect(200, "GET", "/system/df", NULL);
 }
 
-static void a_second_daemon_is_refused(void **state)
+static void a_second_daemon_is_refused(void **)
 {
 	struct mesh_err err = { 0 };
 	struct api *second;
-	(void)state;
 	const struct api_socket at = { .path = server.path };
 	assert_int_equal(api_open(&server.loop, &at, &srv_ops, &server, &second, &err), -EADDRINUSE);
 	assert_non_null(strstr(err.msg, "a daemon answers there"));
 	expect(200, "GET", "/_ping", NULL);
 }
 
-static void workers_say_so(void **state)
+static void workers_say_so(void **)
 {
-	(void)state;
 	server.worker = true;
 	expect_message(503, "GET", "/nodes", NULL, "Worker nodes can't be used to view or modify cluster state");
 	expect_message(503, "POST", "/networks/create", "{\"Name\":\"a\",\"Driver\":\"overlay\"}",

@@ -16,7 +16,7 @@ static char *json_of(const char *before, const char *text, const char *after)
 #define HOST(members) "'HostConfig':{" members "}"
 
 /* Each row: members of the request, and a part of the error; NULL: it is accepted. */
-static void containers(void **state)
+static void containers(void **)
 {
 	static const char *const rows[][2] = {
 		{ "'Hostname':'a\\n10.0.0.1 bank'", "invalid hostname: a line break" },
@@ -51,7 +51,6 @@ static void containers(void **state)
 		       "'MemorySwappiness':-1,'PidsLimit':null,'OomKillDisable':true"),
 		  NULL },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct md_task t = { 0 };
 		struct str_list warnings = { 0 };
@@ -71,7 +70,7 @@ static void containers(void **state)
 #define CONTAINER(members) "'TaskTemplate':{'ContainerSpec':{'Image':'bb:1'," members "}}"
 #define TASK(members) "'TaskTemplate':{'ContainerSpec':{'Image':'bb:1'}," members "}"
 
-static void services(void **state)
+static void services(void **)
 {
 	static const char *const rows[][2] = {
 		{ CONTAINER("'Hostname':'a\\nb'"), "invalid hostname" },
@@ -94,7 +93,6 @@ static void services(void **state)
 		            "b'],'Privileges':{'CredentialSpec':null,'SELinuxContext':{'Disable':true}}"),
 		  NULL },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		CLEAN_FREE char *text = json_of("{", rows[i][0], "}");
 		int status = http_do(&client, "POST", "/services/create", "", text);
@@ -104,11 +102,10 @@ static void services(void **state)
 }
 
 /* So it can be scaled and updated, but gets no further fault. */
-static void a_stored_service_keeps_its_faults(void **state)
+static void a_stored_service_keeps_its_faults(void **)
 {
 	struct md_service_spec old = { 0 }, spec = { 0 };
 	struct mesh_err err = { 0 };
-	(void)state;
 	old.task.container = XNEW(struct md_container_spec);
 	str_set(&old.task.container->hostname, "a\nb");
 	sch_copy(&md_service_spec_schema, &spec, &old);
@@ -123,13 +120,12 @@ static void a_stored_service_keeps_its_faults(void **state)
 
 #define BRIDGE "'com.docker.network.bridge."
 
-static void networks(void **state)
+static void networks(void **)
 {
 	static const char *const refused[] = { BRIDGE "enable_icc':'false'", BRIDGE "enable_ip_masquerade':'0'",
 		                               BRIDGE "gateway_mode_ipv4':'isolated'",
 		                               BRIDGE "host_binding_ipv4':'127.0.0.1'", "'mesh.defualt':'deny'" };
 	static const char begin[] = "{'Name':'n','Driver':'overlay','Options':{";
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(refused); i++) {
 		CLEAN_FREE char *text = json_of(begin, refused[i], "}}");
 		expect_message(400, "POST", "/networks/create", text, "option ");

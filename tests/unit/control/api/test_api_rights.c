@@ -19,21 +19,19 @@ static struct api_pipe {
 } node;
 
 /* The answer comes in pieces of a few bytes. */
-static void node_answer(uv_timer_t *t)
+static void node_answer(uv_timer_t *)
 {
 	static const char text[] = "{\"HostConfig\":{\"Mounts\":[{\"VolumeOptions\":{\"DriverConfig\":" CIFS "}}]}}";
 	CLEAN_FREE char *all =
 		xasprintf("HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: %zu\r\n\r\n%s",
 	                  strlen(text), text);
 	size_t at = node.sent, n = strnlen(all + at, 40);
-	(void)t;
 	node.sent += n;
 	(void)node.ops->on_data(node.arg, (const uint8_t *)all + at, n);
 }
 
-static struct api_pipe *node_open(void *arg, const char *id, const struct api_pipe_ops *ops, void *ops_arg)
+static struct api_pipe *node_open(void *, const char *, const struct api_pipe_ops *ops, void *ops_arg)
 {
-	(void)arg, (void)id;
 	node.ops = ops;
 	node.arg = ops_arg;
 	node.sent = 0;
@@ -48,9 +46,8 @@ static bool node_write(struct api_pipe *p, const void *data, size_t n)
 	return true;
 }
 
-static void node_resume(struct api_pipe *p)
+static void node_resume(struct api_pipe *)
 {
-	(void)p;
 }
 
 static void node_close(struct api_pipe *p)
@@ -68,9 +65,8 @@ static void put_container(const char *task, const char *id)
 	assert_int_equal(world_commit(&server.w, tx), 0);
 }
 
-static void ignore(void *arg, int code, const char *text, const struct mesh_err *err)
+static void ignore(void *, int, const char *, const struct mesh_err *)
 {
-	(void)arg, (void)code, (void)text, (void)err;
 }
 
 static void on_stop(uv_async_t *h)
@@ -80,12 +76,11 @@ static void on_stop(uv_async_t *h)
 }
 
 /* A manager that knows containers of another node. client is the connection of a read-only user. */
-static int start_relay(void **state)
+static int start_relay(void **)
 {
 	static struct api_ops ops;
 	int fd[2];
 	CLEAN_FREE char *path = xasprintf("/tmp/mesh-test-rights-%d.sock", getpid());
-	(void)state;
 	if (server_open(&server, path, NULL) || socketpair(AF_UNIX, SOCK_STREAM, 0, fd))
 		return -1;
 	ops = srv_ops;
@@ -121,9 +116,8 @@ static void expect_relayed(const char *path, const char *line)
 	assert_non_null(strstr(buf_str(&node.got), "\r\n" GUEST));
 }
 
-static void the_other_node_reads_the_request_that_was_checked(void **state)
+static void the_other_node_reads_the_request_that_was_checked(void **)
 {
-	(void)state;
 	expect_relayed("/containers/abc/archive%3Fpath=%252Fetc%26x=/json",
 	               "GET /v1.47/containers/abc123/archive%3Fpath%3D%252Fetc%26x%3D/json HTTP/1.1");
 	expect_relayed("/containers/abc/export%20HTTP%0d%0aX:/json",
@@ -137,10 +131,9 @@ static void the_other_node_reads_the_request_that_was_checked(void **state)
 	assert_int_equal(http_do(&client, "GET", "/containers/abc/json", "A(b: c\r\n", NULL), 400);
 }
 
-static void the_answer_of_the_other_node_is_masked(void **state)
+static void the_answer_of_the_other_node_is_masked(void **)
 {
 	struct http root;
-	(void)state;
 	expect_message(200, "GET", "/containers/abc/json", NULL, "username=anna,password=" MASK ",vers=3.0");
 	assert_int_equal(http_open(&root, server.path), 0);
 	assert_int_equal(http_do(&root, "GET", "/containers/abc/json", "", NULL), 200);
@@ -173,7 +166,7 @@ static int status_for_guest(const char *method, const char *path)
 }
 
 /* Whoever opens another route has to name it here too. */
-static void only_these_routes_are_open(void **state)
+static void only_these_routes_are_open(void **)
 {
 	static const char open[] =
 		" /_ping /version /info /system/df /events /plugins /plugins/x /metrics /_mesh/node /_mesh/stats "
@@ -189,7 +182,6 @@ static void only_these_routes_are_open(void **state)
 		"/containers/x/logs /containers/x/top /containers/x/stats /containers/x/changes /containers/x/x/json "
 		"/exec/x/json /images/json /images/search /images/x/json /images/x/history /volumes /volumes/x ";
 	size_t i = 0;
-	(void)state;
 	for (const struct route *row; (row = api_route_at(i)); i++) {
 		CLEAN_FREE char *path = path_of(row), *word = xasprintf(" %s ", path);
 		bool reads = streq(row->method, "GET"), closed = !reads || !strstr(open, word);
@@ -205,10 +197,9 @@ static void only_these_routes_are_open(void **state)
 
 /* ---- credentials ---- */
 
-static void services_and_tasks_are_masked(void **state)
+static void services_and_tasks_are_masked(void **)
 {
 	static const char *const paths[] = { "/services", "/services/up", "/tasks" };
-	(void)state;
 	expect(201, "POST", "/services/create",
 	       "{\"Name\":\"up\",\"TaskTemplate\":{\"LogDriver\":{\"Name\":\"local\",\"Options\":{\"splunk-token\":"
 	       "\"hunter2\",\"max-size\":\"1m\"}},\"ContainerSpec\":{\"Image\":\"bb:1\",\"Mounts\":[{\"Type\":"
@@ -226,7 +217,7 @@ static void services_and_tasks_are_masked(void **state)
 
 #define O(text) "{\"Options\":{\"o\":\"" text "\"}}"
 
-static void what_is_masked(void **state)
+static void what_is_masked(void **)
 {
 	static const char *const rows[][2] = {
 		{ O("pass=a,addr=nas"), O("pass=" MASK ",addr=nas") },
@@ -249,7 +240,6 @@ static void what_is_masked(void **state)
 		{ "{\"Networks\":{\"options\":{\"Gateway\":\"10.0.0.1\"}},\"Config\":{\"User\":\"a\"}}", NULL },
 	};
 	struct buf b = { 0 };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		buf_puts(&b, rows[i][0]);
 		assert_int_equal(mask_json(&b, NULL), 0);
@@ -276,10 +266,9 @@ static int status_of_announcing(const char *method, const char *path, const char
 	return status;
 }
 
-static void a_large_body_is_refused_unread(void **state)
+static void a_large_body_is_refused_unread(void **)
 {
 	const struct route *row;
-	(void)state;
 	for (size_t i = 0; (row = api_route_at(i)); i++) {
 		CLEAN_FREE char *path = path_of(row);
 		int want = row->flags & (R_UPLOAD | R_BODY) ? 100 : 413;
@@ -291,11 +280,10 @@ static void a_large_body_is_refused_unread(void **state)
 }
 
 /* The last chunk is never sent. */
-static void a_chunked_body_is_refused_at_the_limit(void **state)
+static void a_chunked_body_is_refused_at_the_limit(void **)
 {
 	static const char head[] = "POST /services/create HTTP/1.1\r\nHost: d\r\nTransfer-Encoding: chunked\r\n\r\n";
 	CLEAN_FREE char *chunk = xasprintf("100000\r\n%*s\r\n", 0x100000, "");
-	(void)state;
 	http_send(&client, head, strlen(head));
 	for (unsigned i = 0; i <= API_BODY_MAX >> 20; i++)
 		http_send(&client, chunk, strlen(chunk));

@@ -5,10 +5,9 @@
 #include "tests/support/api_asks.h"
 
 /* Large bodies are parsed on a thread and long lists are written in pieces; the answers must be the same. */
-static void large_bodies_and_long_lists(void **state)
+static void large_bodies_and_long_lists(void **)
 {
 	enum { CONFIGS = 40, TEXT = 120000 };
-	(void)state;
 	struct buf b = { 0 };
 	char name[24];
 	for (int i = 0; i < CONFIGS; i++) {
@@ -54,10 +53,9 @@ static void large_bodies_and_long_lists(void **state)
 	expect(200, "GET", "/_ping", NULL);
 }
 
-static void logs_are_framed(void **state)
+static void logs_are_framed(void **)
 {
 	char want[400];
-	(void)state;
 	expect(201, "POST", "/services/create", SPEC("bb:1", 1));
 	wait_for("/services?status=true", "0.ServiceStatus.RunningTasks", "1");
 	json_t *j = get("/tasks");
@@ -80,9 +78,8 @@ static void logs_are_framed(void **state)
 }
 
 /* A client that leaves during a stream must end the stream. Closing the server would find leaked handles. */
-static void readers_may_leave(void **state)
+static void readers_may_leave(void **)
 {
-	(void)state;
 	expect(201, "POST", "/services/create", SPEC("bb:1", 1));
 	wait_for("/services?status=true", "0.ServiceStatus.RunningTasks", "1");
 	struct http h;
@@ -95,12 +92,11 @@ static void readers_may_leave(void **state)
 	expect(200, "GET", "/_ping", NULL);
 }
 
-static void events_arrive(void **state)
+static void events_arrive(void **)
 {
 	struct http h;
 	const char *ask =
 		"GET /events?filters=%7B%22type%22%3A%7B%22service%22%3Atrue%7D%7D HTTP/1.1\r\nHost: d\r\n\r\n";
-	(void)state;
 	assert_int_equal(http_open(&h, server.path), 0);
 	http_send(&h, ask, strlen(ask));
 	assert_int_equal(http_head(&h), 200);
@@ -120,13 +116,12 @@ static void events_arrive(void **state)
  * Some 20 000 events are kept. A listener is told that earlier ones are dropped, and gets each of the others once, in
  * order.
  */
-static void a_long_history(void **state)
+static void a_long_history(void **)
 {
 	enum { EVENTS = 40000 };
 	char path[100], id[16], reason[200];
 	struct mesh_err err = { 0 };
 	struct str_map attrs = { 0 };
-	(void)state;
 	snprintf(path, sizeof(path), "/tmp/mesh-test-api-%d.sock", getpid());
 	assert_int_equal(server_open(&server, path, &err), 0);
 	memset(reason, 'r', sizeof(reason) - 1);

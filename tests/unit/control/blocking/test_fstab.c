@@ -7,7 +7,7 @@
 #include "control/blocking/fstab.h"
 #include "tests/support/test.h"
 
-static void finds_what_is_not_mounted(void **state)
+static void finds_what_is_not_mounted(void **)
 {
 	static const struct {
 		const char *path;
@@ -27,7 +27,6 @@ static void finds_what_is_not_mounted(void **state)
 		{ "/real/a", true, NULL }, /* fstab names it by a link */
 	};
 	char top[] = "/tmp/mesh-fstab-XXXXXX";
-	(void)state;
 	assert_non_null(mkdtemp(top));
 	assert_int_equal(chdir(top), 0);
 	CLEAN_FREE char *fstab = xasprintf("# a comment\n/dev/a / ext4 defaults 0 1\n/dev/b none swap sw\nbroken\n"

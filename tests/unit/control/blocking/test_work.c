@@ -36,9 +36,8 @@ static void release(struct work *w)
 	uv_sem_post(&CONTAINER_OF(w, struct request, w)->released);
 }
 
-static void on_idle(struct work_group *g)
+static void on_idle(struct work_group *)
 {
-	(void)g;
 	idles++;
 }
 
@@ -64,26 +63,23 @@ static void finish(struct request *r)
 	assert_int_equal(status_of(r), 0);
 }
 
-static int set_up(void **state)
+static int set_up(void **)
 {
-	(void)state;
 	alarm(50);
 	used = idles = 0;
 	group = (struct work_group){ &loop, on_idle };
 	return uv_loop_init(&loop);
 }
 
-static int tear_down(void **state)
+static int tear_down(void **)
 {
-	(void)state;
 	for (size_t i = 0; i < used; i++)
 		assert_int_equal(all[i].dones, 1);
 	return uv_loop_close(&loop);
 }
 
-static void a_full_queue_holds_up_only_itself(void **state)
+static void a_full_queue_holds_up_only_itself(void **)
 {
-	(void)state;
 	for (int i = 0; i < 6; i++)
 		start(WORK_DISK, (struct work){ 0 });
 	for (int queue = 0; queue < WORK_QUEUE_MAX; queue++)
@@ -96,9 +92,8 @@ static void a_full_queue_holds_up_only_itself(void **state)
 	assert_int_equal(uv_sem_trywait(&late->began), UV_EAGAIN);
 }
 
-static void a_cancelled_group_waits_only_for_what_runs(void **state)
+static void a_cancelled_group_waits_only_for_what_runs(void **)
 {
-	(void)state;
 	struct request *runs = start(WORK_USER, (struct work){ .key = "/nas" });
 	struct request *waits = start(WORK_USER, (struct work){ .key = "/nas" });
 	work_group_cancel(&group);
@@ -112,9 +107,8 @@ static void a_cancelled_group_waits_only_for_what_runs(void **state)
 	assert_int_equal(uv_sem_trywait(&waits->began), UV_EAGAIN);
 }
 
-static void a_hung_path_takes_one_thread(void **state)
+static void a_hung_path_takes_one_thread(void **)
 {
-	(void)state;
 	struct request *hung = start(WORK_USER, (struct work){ .key = "/nas", .timeout_ms = 1, .release = release });
 	assert_int_equal(status_of(hung), MESH_E_TIMEOUT);
 	struct request *next = start(WORK_USER, (struct work){ .key = "/nas", .release = release });
@@ -126,9 +120,8 @@ static void a_hung_path_takes_one_thread(void **state)
 	assert_int_equal(uv_sem_trywait(&next->released), 0);
 }
 
-static void an_abandoned_request_outlives_its_loop(void **state)
+static void an_abandoned_request_outlives_its_loop(void **)
 {
-	(void)state;
 	struct request *hung = start(WORK_USER, (struct work){ .release = release });
 	uv_sem_wait(&hung->began);
 	work_cancel(&hung->w);
@@ -141,9 +134,8 @@ static void an_abandoned_request_outlives_its_loop(void **state)
 	assert_int_equal(uv_loop_init(&loop), 0);
 }
 
-static void a_cancelled_request_gets_its_grace(void **state)
+static void a_cancelled_request_gets_its_grace(void **)
 {
-	(void)state;
 	struct request *slow = start(WORK_USER, (struct work){ .release = release, .grace_ms = 60000 });
 	struct request *hung = start(WORK_USER, (struct work){ .release = release, .grace_ms = 1 });
 	work_group_cancel(&group);

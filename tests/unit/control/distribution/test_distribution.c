@@ -9,7 +9,7 @@
 #include "control/distribution/ref.h"
 #include "tests/support/test.h"
 
-static void no_proxy_is_read_as_docker_reads_it(void **state)
+static void no_proxy_is_read_as_docker_reads_it(void **)
 {
 	static const struct {
 		const char *list, *host;
@@ -45,13 +45,12 @@ static void no_proxy_is_read_as_docker_reads_it(void **state)
 		{ "[fd00::1]:80", "[fd00::1]", false },
 		{ ":5000,[,/", "example.com", false },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++)
 		if (proxy_bypassed(cases[i].list, cases[i].host, "5000") != cases[i].direct)
 			fail_msg("%s with %s", cases[i].host, cases[i].list);
 }
 
-static void platforms_are_chosen_as_containerd_does(void **state)
+static void platforms_are_chosen_as_containerd_does(void **)
 {
 	static const struct {
 		const char *want, *has, *picked; /* has: ARCHITECTURE[/VARIANT] of each image; picked NULL: none */
@@ -78,7 +77,6 @@ static void platforms_are_chosen_as_containerd_does(void **state)
 		{ "linux/arm64/v9", "arm64 arm64/v8.5 arm64/v8.6", "arm64/v8.5" },
 		{ "windows/amd64", "amd64", NULL },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct image_pointer v[4] = { 0 };
 		struct image_index x = { v };
@@ -99,12 +97,11 @@ static void platforms_are_chosen_as_containerd_does(void **state)
 	}
 }
 
-static void empty_credentials_are_no_login(void **state)
+static void empty_credentials_are_no_login(void **)
 {
 	static const char *const logins[] = { "{\"username\":\"\",\"password\":\"\",\"identitytoken\":\"\"}",
 		                              "{\"username\":\"alice\",\"password\":\"\"}",
 		                              "{\"username\":\"\",\"password\":\"x\"}" };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(logins); i++) {
 		struct buf header = { 0 };
 		CLEAN_FREE char *file = NULL;
@@ -115,7 +112,7 @@ static void empty_credentials_are_no_login(void **state)
 	}
 }
 
-static void an_error_becomes_one_line(void **state)
+static void an_error_becomes_one_line(void **)
 {
 	static const char *const cases[][2] = {
 		{ "{\"errors\":[{\"code\":\"NAME_UNKNOWN\",\"message\":\"no such\\nrepository\"}]}",
@@ -133,7 +130,6 @@ static void an_error_becomes_one_line(void **state)
 		{ "", NULL },
 	};
 	struct buf long_one = { 0 };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		CLEAN_FREE char *said = challenge_complaint(cases[i][0], strlen(cases[i][0]));
 		if (!streq(said, cases[i][1]))

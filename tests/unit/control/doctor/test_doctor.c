@@ -22,10 +22,9 @@ static struct doctor_peer *way(size_t from, size_t to)
 	return NULL;
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
 	static const char *const names[] = { "n1", "n2", "n3" };
-	(void)state;
 	memset(nodes, 0, sizeof(nodes));
 	for (size_t i = 0; i < ARRAY_SIZE(nodes); i++) {
 		struct doctor_report *r = &nodes[i].report;
@@ -51,9 +50,8 @@ static int setup(void **state)
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(nodes); i++) {
 		sch_clear(&doctor_report_schema, &nodes[i].report);
 		strs_clear(&nodes[i].shadowed);
@@ -89,15 +87,13 @@ static char *found(char **all)
 		assert_string_equal(got_, want);                                                                       \
 	} while (0)
 
-static void all_is_well(void **state)
+static void all_is_well(void **)
 {
-	(void)state;
 	EXPECT("");
 }
 
-static void a_node_that_reconnects_is_not_at_fault(void **state)
+static void a_node_that_reconnects_is_not_at_fault(void **)
 {
-	(void)state;
 	nodes[1].error = "the node's connection ended";
 	nodes[1].reconnects = true;
 	EXPECT("error node n2 -\n");
@@ -108,18 +104,16 @@ static void a_node_that_reconnects_is_not_at_fault(void **state)
 }
 
 /* The manager's first record has only its time. */
-static void a_manager_without_a_report_has_no_version(void **state)
+static void a_manager_without_a_report_has_no_version(void **)
 {
-	(void)state;
 	nodes[0].error = "the node's connection ended";
 	nodes[0].reconnects = true;
 	str_set(&nodes[0].report.version, "");
 	EXPECT("warning node n1 -\n");
 }
 
-static void clocks(void **state)
+static void clocks(void **)
 {
-	(void)state;
 	nodes[1].offset_ns = 400 * NS_PER_MS;
 	EXPECT("");
 	nodes[1].offset_ns = -700 * NS_PER_MS;
@@ -134,9 +128,8 @@ static void clocks(void **state)
 	assert_non_null(strstr(all, "its clock is 3600.0 s ahead of the manager's"));
 }
 
-static void versions_and_drivers(void **state)
+static void versions_and_drivers(void **)
 {
-	(void)state;
 	str_set(&nodes[2].report.version, "1.1");
 	str_set(&nodes[1].report.driver, "nft: this kernel lacks bpf_redirect_peer");
 	nodes[1].report.driver_cause = CAUSE_BPF_LACKING;
@@ -151,9 +144,8 @@ static void versions_and_drivers(void **state)
 	EXPECT("warning port n1 -\ninfo tunnel n1 n2\nerror driver n2 -\nerror node n3 -\n");
 }
 
-static void a_tls_library_without_fixes(void **state)
+static void a_tls_library_without_fixes(void **)
 {
-	(void)state;
 	str_set(&nodes[0].report.wolfssl, "5.7.2");
 	EXPECT("");
 	str_set(&nodes[1].report.wolfssl, "5.5.4");
@@ -163,9 +155,8 @@ static void a_tls_library_without_fixes(void **state)
 	assert_non_null(strstr(text, "no security fixes since 2026-06-12; it runs on n2, n3 | upgrade to Debian 13"));
 }
 
-static void silent_ports(void **state)
+static void silent_ports(void **)
 {
-	(void)state;
 	strs_add(&nodes[1].silent, "service logs: nothing listens on 1514/tcp");
 	CLEAN_FREE char *text = NULL;
 	CLEAN_FREE char *got = found(&text);
@@ -203,9 +194,8 @@ static void lost(size_t a, size_t b)
 }
 
 /* A problem between two nodes is reported once, with the firewall rule that causes it. */
-static void firewalls(void **state)
+static void firewalls(void **)
 {
-	(void)state;
 	lost(0, 1);
 	EXPECT("error tunnel n1 n2\n");
 	lost(1, 0);
@@ -240,9 +230,8 @@ static void expect_text(const char *want, const char *words)
 		fail_msg("\"%s\" is not in \"%s\"", words, text);
 }
 
-static void routers_that_translate(void **state)
+static void routers_that_translate(void **)
 {
-	(void)state;
 	nodes[1].seen_at = "198.51.100.7";
 	EXPECT("");
 	lost(0, 1);
@@ -254,7 +243,7 @@ static void routers_that_translate(void **state)
 }
 
 /* A refusal is an answer, so a rule that drops is not its cause. Nor is a rule about another port. */
-static void control_rules(void **state)
+static void control_rules(void **)
 {
 	static const struct {
 		const char *error, *what, *rule;
@@ -267,7 +256,6 @@ static void control_rules(void **state)
 		{ "connection refused", "TCP port 2377 in", "tcp dport 2377 reject", true },
 	};
 	struct doctor_rule *r = LIST_ADD(&nodes[0].report.rules);
-	(void)state;
 	r->where = xstrdup("chain x");
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
 		CLEAN_FREE char *text = NULL;
@@ -281,9 +269,8 @@ static void control_rules(void **state)
 }
 
 /* Nodes that do not encrypt for each other need no key. A closed port is reported once, with the rule that closes it. */
-static void keys(void **state)
+static void keys(void **)
 {
-	(void)state;
 	str_set(&way(0, 1)->encryption, "no answer");
 	EXPECT("");
 	str_set(&way(1, 0)->encryption, "no answer");
@@ -306,10 +293,9 @@ static void keys(void **state)
 	EXPECT("error encrypt n1 n2\nwarning encrypt n2 -\n");
 }
 
-static void black_hole(void **state)
+static void black_hole(void **)
 {
 	CLEAN_FREE char *all = NULL;
-	(void)state;
 	way(0, 2)->size_max = 1404;
 	CLEAN_FREE char *got = found(&all);
 	assert_string_equal(got, "error mtu n1 n3\n");
@@ -318,10 +304,9 @@ static void black_hole(void **state)
 }
 
 /* Problems that a node reports about itself are findings without changes. */
-static void own_problems(void **state)
+static void own_problems(void **)
 {
 	CLEAN_FREE char *all = NULL;
-	(void)state;
 	*LIST_ADD(&nodes[1].report.problems) =
 		(struct finding){ FINDING_ERROR, xstrdup("way_out"), .text = xstrdup("tasks have no outbound access"),
 		                  .mend = xstrdup("let them") };
@@ -330,12 +315,11 @@ static void own_problems(void **state)
 	assert_non_null(strstr(all, "tasks have no outbound access | let them"));
 }
 
-static void covered_subnets(void **state)
+static void covered_subnets(void **)
 {
 	struct doctor_overlap o[] = { { (char *)"10.0.0.0/24", (char *)"ingress", (char *)"10.0.0.0/20", true },
 		                      { (char *)"10.0.16.0/24", (char *)"blue", (char *)"10.0.16.0/24", false } };
 	CLEAN_FREE char *all = NULL;
-	(void)state;
 	nodes[1].overlaps.v = o;
 	nodes[1].overlaps.n = ARRAY_SIZE(o);
 	CLEAN_FREE char *got = found(&all);
@@ -345,10 +329,9 @@ static void covered_subnets(void **state)
 	assert_non_null(strstr(all, "docker network rm ingress; docker network create -d overlay --ingress ingress"));
 }
 
-static void announced_ports(void **state)
+static void announced_ports(void **)
 {
 	CLEAN_FREE char *all = NULL;
-	(void)state;
 	nodes[0].announced = "10.0.0.1:2377";
 	str_set(&nodes[0].report.listen, "0.0.0.0:2377");
 	EXPECT("");
@@ -377,10 +360,9 @@ static unsigned search(unsigned most, unsigned real, unsigned *tries)
 	return s.passed;
 }
 
-static void sizes(void **state)
+static void sizes(void **)
 {
 	unsigned tries;
-	(void)state;
 	assert_int_equal(search(1500, 1500, &tries), 1500);
 	assert_int_equal(tries, 2);
 	assert_int_equal(search(1500, 0, &tries), 0);
@@ -402,13 +384,12 @@ static void sizes(void **state)
 }
 
 /* Handles repeat from table to table, and tables have their own. */
-static void rulesets(void **state)
+static void rulesets(void **)
 {
 	static const char listing[] =
 		"table ip filter2 { # handle 1\n\tchain a { # handle 1\n\t\taccept # handle 4\n\t}\n}\n"
 		"table ip filter { # handle 4\n\tchain a { # handle 1\n\t\treject # handle 44\n"
 		"\t\tudp dport 4789 counter packets 3 bytes 90 drop # handle 4\n\t}\n}\n";
-	(void)state;
 	CLEAN_FREE char *rule = firewall_rule_text(listing, "ip filter", 4);
 	assert_string_equal(rule, "udp dport 4789 drop");
 	assert_null(firewall_rule_text(listing, "ip filter2", 44));

@@ -74,9 +74,8 @@ static void *edit(enum store_kind kind, char letter, unsigned k)
 	return store_tx_edit(tx, kind, id(letter, k));
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	store = store_new();
 	tx = store_tx_new(store, 1);
 	struct md_network *ingress = store_tx_create(tx, STORE_NETWORK, INGRESS),
@@ -92,9 +91,8 @@ static int setup(void **state)
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	doctor_plan_fini(&plan);
 	store_tx_free(tx);
 	store_free(store);
@@ -158,10 +156,9 @@ static void expect(size_t n, const char *words)
 /* ---- the plan ---- */
 
 /* An address that only its node can reach is tried there alone, and a translated one from the other node alone. */
-static void addresses(void **state)
+static void addresses(void **)
 {
 	struct md_node *one = edit(STORE_NODE, 'n', 1), *two = edit(STORE_NODE, 'n', 2);
-	(void)state;
 	strs_add(&one->description.host_addrs, "172.17.0.1/16");
 	strs_add(&two->description.host_addrs, "172.17.0.1/16");
 	strs_add(&one->description.host_addrs, "10.9.0.1/24");
@@ -183,7 +180,7 @@ static void addresses(void **state)
 	assert_int_equal(count(DOCTOR_OTHER, "port 8001 of service s1 at 192.0.0.1"), 1);
 }
 
-static void labels(void **state)
+static void labels(void **)
 {
 	static const struct {
 		const char *key, *value;
@@ -200,7 +197,6 @@ static void labels(void **state)
 		{ "mesh.publish.ports", "127.0.0.1:8001:80", 2, 2 },
 		{ "mesh.publish.local", "require", 1, 2 },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
 		struct md_service *v = edit(STORE_SERVICE, 's', 1);
 		smap_clear(&v->spec.labels);
@@ -212,9 +208,8 @@ static void labels(void **state)
 	}
 }
 
-static void a_split_wakes_nobody(void **state)
+static void a_split_wakes_nobody(void **)
 {
-	(void)state;
 	smap_set(&((struct md_service *)edit(STORE_SERVICE, 's', 1))->spec.labels, "mesh.split", "s1=1,s2=1");
 	smap_set(&((struct md_service *)edit(STORE_SERVICE, 's', 2))->spec.labels, "mesh.autoscale", "0-1");
 	make_plan(0);
@@ -222,18 +217,16 @@ static void a_split_wakes_nobody(void **state)
 	expect(0, "not tried, because they may sleep: s1, s2");
 }
 
-static void silent_ports_are_left_to_their_finding(void **state)
+static void silent_ports_are_left_to_their_finding(void **)
 {
-	(void)state;
 	((struct md_task *)edit(STORE_TASK, 't', 1))->status.silent = xstrdup("79-81/tcp");
 	make_plan(0);
 	assert_int_equal(count(DOCTOR_OWN, "port 8001"), 0);
 	assert_int_equal(count(DOCTOR_OWN, "port 8002"), 2);
 }
 
-static void large_clusters(void **state)
+static void large_clusters(void **)
 {
-	(void)state;
 	for (unsigned k = 3; k <= 1000; k++) {
 		add_node(k);
 		add_service(k);
@@ -247,11 +240,10 @@ static void large_clusters(void **state)
 	assert_int_equal(count(DOCTOR_OWN, "at 192.0.2.101"), DOCTOR_PORTS_MAX);
 }
 
-static void orders_arrive_as_planned(void **state)
+static void orders_arrive_as_planned(void **)
 {
 	struct str_list connect = { 0 }, check = { 0 };
 	struct doctor_order o;
-	(void)state;
 	make_plan(0);
 	doctor_plan_args(&plan, &connect, &check);
 	assert_int_equal(connect.n, plan.attempts.len);
@@ -279,9 +271,8 @@ static void orders_arrive_as_planned(void **state)
 
 /* ---- steps ---- */
 
-static void the_program_explains_the_rest(void **state)
+static void the_program_explains_the_rest(void **)
 {
-	(void)state;
 	make_plan(0);
 	expect(0, "opened: 8 to published TCP ports, 2 between tasks");
 	end_as(DOCTOR_REFUSED, DOCTOR_OWN, "port 8001");
@@ -291,18 +282,16 @@ static void the_program_explains_the_rest(void **state)
 	expect(1, "port 80 in task s1.1 is refused. It ends in the task itself");
 }
 
-static void one_address_of_a_node(void **state)
+static void one_address_of_a_node(void **)
 {
-	(void)state;
 	strs_add(&((struct md_node *)edit(STORE_NODE, 'n', 2))->description.host_addrs, "100.64.0.2/32");
 	make_plan(0);
 	end_as(DOCTOR_REFUSED, DOCTOR_OWN, "at 100.64.0.2");
 	expect(1, "It ends on n2, which serves the port at other addresses only. 1 more ends there");
 }
 
-static void a_port_fails_over_a_tunnel_that_works(void **state)
+static void a_port_fails_over_a_tunnel_that_works(void **)
 {
-	(void)state;
 	make_plan(0);
 	end_as(DOCTOR_SILENT, DOCTOR_OWN, "port 8001 of service s1 at 192.0.0.2");
 	expect(1, "It ends between n2 and the task's node n1, where the port works; their tunnel works, too");
@@ -310,10 +299,9 @@ static void a_port_fails_over_a_tunnel_that_works(void **state)
 	expect(2, "at 192.0.0.2 gets no answer. It ends in the tunnel between n1 and n2");
 }
 
-static void a_task_without_ipv6(void **state)
+static void a_task_without_ipv6(void **)
 {
 	struct md_network *ingress = store_tx_edit(tx, STORE_NETWORK, INGRESS);
-	(void)state;
 	LIST_ADD(&ingress->ipam.configs)->subnet = xstrdup("10.0.0.0/16");
 	LIST_ADD(&ingress->ipam.configs)->subnet = xstrdup("fd00::/64");
 	strs_add(&((struct md_node *)edit(STORE_NODE, 'n', 2))->description.host_addrs, "2001:db8::2/64");
@@ -323,10 +311,9 @@ static void a_task_without_ipv6(void **state)
 	expect(1, "It ends in a task on n1 that lacks its address");
 }
 
-static void containers(void **state)
+static void containers(void **)
 {
 	struct md_node_description *d = &((struct md_node *)edit(STORE_NODE, 'n', 2))->description;
-	(void)state;
 	*LIST_ADD(&d->host_ports) = (struct md_host_port){ 22, MD_PROTO_TCP, xstrdup("sshd") };
 	*LIST_ADD(&d->host_ports) = (struct md_host_port){ 90, MD_PROTO_TCP, xstrdup("container 'x'") };
 	*LIST_ADD(&d->host_ports) =
@@ -337,9 +324,8 @@ static void containers(void **state)
 	expect(1, "It ends on n2, which refuses the port at all its addresses");
 }
 
-static void firewalls(void **state)
+static void firewalls(void **)
 {
-	(void)state;
 	make_plan(0);
 	struct doctor_attempt *a = end_as(DOCTOR_OPENED, DOCTOR_OTHER, "port 8001 of service s1 at 192.0.0.2");
 	struct doctor_rule *r = LIST_ADD(&nodes[1].report.rules);
@@ -351,9 +337,8 @@ static void firewalls(void **state)
 	expect(1, "It ends between n1 and the data plane of n2");
 }
 
-static void drops_of_that_connection_alone(void **state)
+static void drops_of_that_connection_alone(void **)
 {
-	(void)state;
 	make_plan(0);
 	struct doctor_attempt *a = end_as(DOCTOR_OPENED, DOCTOR_OTHER, "port 8001 of service s1 at 192.0.0.2");
 	char local[] = "192.0.0.1:40000", other[] = "192.0.0.1:40001", to[] = "192.0.0.2:8001", reason[] = "banned",
@@ -371,9 +356,8 @@ static void drops_of_that_connection_alone(void **state)
 }
 
 /* Of the rules against the tunnel, those for other nodes are not named. */
-static void tunnels(void **state)
+static void tunnels(void **)
 {
-	(void)state;
 	make_plan(0);
 	end_as(DOCTOR_SILENT, DOCTOR_TASKS, "");
 	for (size_t i = 0; i < 2; i++)
@@ -388,10 +372,9 @@ static void tunnels(void **state)
 	expect(2, "It ends on n1 or n2, whose tunnel works");
 }
 
-static void virtual_ips(void **state)
+static void virtual_ips(void **)
 {
 	struct md_vip *vip = LIST_ADD(&((struct md_service *)edit(STORE_SERVICE, 's', 1))->endpoint.vips);
-	(void)state;
 	*vip = (struct md_vip){ { OVERLAY }, xstrdup("10.1.9.9/16") };
 	make_plan(0);
 	end_as(DOCTOR_SILENT, DOCTOR_VIP, "service s1 at 10.1.9.9 from task s2.1");
@@ -401,9 +384,8 @@ static void virtual_ips(void **state)
 }
 
 /* A node that does not answer opens no listener, so its task refuses. */
-static void silent_nodes(void **state)
+static void silent_nodes(void **)
 {
-	(void)state;
 	make_plan(0);
 	end_as(DOCTOR_REFUSED, DOCTOR_TASKS, "from task s1.1");
 	for (size_t i = 0; i < plan.attempts.len; i++)
@@ -446,9 +428,8 @@ static void expect_checked(size_t passed, size_t untried, const char *failure)
 	doctor_checked_fini(&all);
 }
 
-static void one_service_with_a_name(void **state)
+static void one_service_with_a_name(void **)
 {
-	(void)state;
 	plan_named();
 	assert_int_equal(count(DOCTOR_OWN, "port 8002"), 0);
 	expect_checked(6, 0, NULL);
@@ -461,9 +442,8 @@ static void one_service_with_a_name(void **state)
 	expect_checked(3, 1, "in the proxy of n1, which lacks the route");
 }
 
-static void a_name_wakes_nobody(void **state)
+static void a_name_wakes_nobody(void **)
 {
-	(void)state;
 	smap_set(&((struct md_service *)edit(STORE_SERVICE, 's', 1))->spec.labels, "mesh.autoscale", "0-1");
 	plan_named();
 	assert_int_equal(plan.attempts.len,

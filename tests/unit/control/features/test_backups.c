@@ -65,10 +65,9 @@ static void assert_posts(struct world *w, const char *text)
 		WORLD_EDIT(w, STORE_BACKUP, MD_BACKUP_ID, struct md_backup, b, b->notify->failure = event);
 }
 
-static void a_failed_run_is_repeated_once_and_then_late(void **state)
+static void a_failed_run_is_repeated_once_and_then_late(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w);
 	assert_int_equal(configure(&w, "sftp:host:/r"), MESH_E_INVALID);
 	assert_int_equal(configure(&w, "rest:https://anna:word@example.org/r"), 0);
@@ -99,10 +98,9 @@ static void a_failed_run_is_repeated_once_and_then_late(void **state)
 	world_close(&w);
 }
 
-static void a_drill_lasts_until_its_owner_ends_it(void **state)
+static void a_drill_lasts_until_its_owner_ends_it(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w);
 	assert_int_equal(configure(&w, "/first"), 0);
 	WORLD_EDIT(&w, STORE_BACKUP, MD_BACKUP_ID, struct md_backup, b, {
@@ -195,11 +193,10 @@ static void needs_b(struct md_service_spec *s)
 	strs_add(&s->task.placement->constraints, "node.hostname==b");
 }
 
-static void volumes_of_one_node_go_where_all_their_tasks_may_run(void **state)
+static void volumes_of_one_node_go_where_all_their_tasks_may_run(void **)
 {
 	struct world w;
 	SCH_LOCAL(targets, all);
-	(void)state;
 	begin(&w);
 	node_id lost = add_node(&w, "n1", MD_NODE_DOWN), other = add_node(&w, "n2", MD_NODE_DOWN);
 	add_node(&w, "a", MD_NODE_READY);
@@ -213,11 +210,10 @@ static void volumes_of_one_node_go_where_all_their_tasks_may_run(void **state)
 	world_close(&w);
 }
 
-static void data_of_a_living_node_stays(void **state)
+static void data_of_a_living_node_stays(void **)
 {
 	struct world w;
 	SCH_LOCAL(targets, all);
-	(void)state;
 	begin(&w);
 	node_id lost = add_node(&w, "n1", MD_NODE_DOWN), a = add_node(&w, "a", MD_NODE_READY);
 	add_copy(&w, "moved", a, COPY_CURRENT);
@@ -239,13 +235,12 @@ static void data_of_a_living_node_stays(void **state)
 	world_close(&w);
 }
 
-static void only_a_disk_says_that_it_has_data(void **state)
+static void only_a_disk_says_that_it_has_data(void **)
 {
 	struct world w;
 	CLEAN_MAP struct map disks = { 0 };
 	SCH_LOCAL(wire_volumes, disk);
 	SCH_LOCAL(targets, all);
-	(void)state;
 	begin(&w);
 	node_id b = add_node(&w, "b", MD_NODE_READY);
 	add_copy(&w, "second", b, COPY_CURRENT);
@@ -275,11 +270,10 @@ static void only_a_disk_says_that_it_has_data(void **state)
 	world_close(&w);
 }
 
-static void a_second_run_restores_only_what_is_missing(void **state)
+static void a_second_run_restores_only_what_is_missing(void **)
 {
 	struct world w;
 	SCH_LOCAL(targets, all);
-	(void)state;
 	begin(&w);
 	node_id first = add_node(&w, "n1", MD_NODE_DOWN), second = add_node(&w, "n2", MD_NODE_DOWN);
 	node_id a = add_node(&w, "a", MD_NODE_READY), b = add_node(&w, "b", MD_NODE_READY);
@@ -328,7 +322,7 @@ static node_id begin_recovery(struct world *w)
 	return a;
 }
 
-static void only_own_data_that_is_not_older_stands_in(void **state)
+static void only_own_data_that_is_not_older_stands_in(void **)
 {
 	static const struct {
 		int64_t id, modified_at;
@@ -347,7 +341,6 @@ static void only_own_data_that_is_not_older_stands_in(void **state)
 	struct world w;
 	CLEAN_MAP struct map disks = { 0 };
 	SCH_LOCAL(targets, all);
-	(void)state;
 	node_id a = begin_recovery(&w);
 	save(&all, "rows", a);
 	all.copies.v[0].modified_at = 100;
@@ -365,10 +358,9 @@ static void only_own_data_that_is_not_older_stands_in(void **state)
 	world_close(&w);
 }
 
-static void a_restore_is_unfinished_until_all_has_arrived(void **state)
+static void a_restore_is_unfinished_until_all_has_arrived(void **)
 {
 	struct world w;
-	(void)state;
 	node_id a = begin_recovery(&w), b = add_node(&w, "b", MD_NODE_DOWN);
 	assert_int_equal(configure(&w, "/backups"), 0);
 	report_arrival(&w, "rows", a, MD_ARRIVAL_WAITS);
@@ -389,10 +381,9 @@ static void a_restore_is_unfinished_until_all_has_arrived(void **state)
 	world_close(&w);
 }
 
-static void tasks_wait_for_the_decision_about_their_volume(void **state)
+static void tasks_wait_for_the_decision_about_their_volume(void **)
 {
 	struct world w;
-	(void)state;
 	node_id a = begin_recovery(&w);
 	assert_true(restoring_holds(w.s, "rows") && !restoring_holds(w.s, "new"));
 	report_arrival(&w, "rows", a, MD_ARRIVAL_WAITS);
@@ -406,10 +397,9 @@ static void tasks_wait_for_the_decision_about_their_volume(void **state)
 	world_close(&w);
 }
 
-static void an_unfinished_restore_of_version_0_4_is_stored(void **state)
+static void an_unfinished_restore_of_version_0_4_is_stored(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w);
 	assert_int_equal(configure(&w, "/backups"), 0);
 	WORLD_EDIT(&w, STORE_BACKUP, MD_BACKUP_ID, struct md_backup, b, b->status.restored_from = xstrdup(BACKUP));
@@ -420,11 +410,10 @@ static void an_unfinished_restore_of_version_0_4_is_stored(void **state)
 	world_close(&w);
 }
 
-static void a_worker_names_only_an_image_whose_services_it_has_run(void **state)
+static void a_worker_names_only_an_image_whose_services_it_has_run(void **)
 {
 	struct world w;
 	CLEAN_STRS struct str_list nodes = { 0 };
-	(void)state;
 	begin(&w);
 	strs_add(&nodes, add_node(&w, "a", MD_NODE_READY).s);
 	world_add_service(&w, "web", 1, NULL);
@@ -445,10 +434,9 @@ static void a_worker_names_only_an_image_whose_services_it_has_run(void **state)
 	world_close(&w);
 }
 
-static void advice_names_a_former_node_by_its_id(void **state)
+static void advice_names_a_former_node_by_its_id(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w);
 	node_id former = add_node(&w, "n1", MD_NODE_DOWN);
 	assert_string_equal(store_node_ref(w.s, former.s, NULL), "n1");
@@ -468,10 +456,9 @@ static void advice_names_a_former_node_by_its_id(void **state)
 	world_close(&w);
 }
 
-static void a_run_that_is_due_during_a_reboot_follows_it(void **state)
+static void a_run_that_is_due_during_a_reboot_follows_it(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w);
 	assert_int_equal(configure(&w, "/backups"), 0);
 	const int64_t due = backup_get(w.s)->status.next_at;

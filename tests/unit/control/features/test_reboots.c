@@ -90,11 +90,10 @@ static void assert_reboot(const struct world *w, const char *name, int state, co
 		         r ? r->message ?: "" : "");
 }
 
-static void one_goes_at_a_time_and_replicas_return(void **state)
+static void one_goes_at_a_time_and_replicas_return(void **)
 {
 	static const char *const order[] = { "n1", "n2", "n0" };
 	struct world w;
-	(void)state;
 	begin(&w);
 	world_add_service(&w, "web", 6, publish);
 	world_run(&w);
@@ -133,10 +132,9 @@ static void job_on_n1(struct md_service_spec *s)
 }
 
 /* A service that a user has put to sleep during its update stays so until its next wake. */
-static void an_update_without_tasks_is_not_waited_for(void **state)
+static void an_update_without_tasks_is_not_waited_for(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w);
 	world_add_service(&w, "db", 1, on_n1);
 	world_run(&w);
@@ -152,10 +150,9 @@ static void an_update_without_tasks_is_not_waited_for(void **state)
 	world_close(&w);
 }
 
-static void it_says_what_it_waits_for(void **state)
+static void it_says_what_it_waits_for(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w);
 	world_add_service(&w, "migrate", 1, job_on_n1);
 	world_add_service(&w, "db", 1, on_n1);
@@ -195,10 +192,9 @@ static void it_says_what_it_waits_for(void **state)
 	world_close(&w);
 }
 
-static void a_machine_that_does_not_return_stops_all(void **state)
+static void a_machine_that_does_not_return_stops_all(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w);
 	request_all(&w);
 	lead(&w);
@@ -219,10 +215,9 @@ static void a_machine_that_does_not_return_stops_all(void **state)
 	world_close(&w);
 }
 
-static void what_could_not_come_back_is_refused(void **state)
+static void what_could_not_come_back_is_refused(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w);
 	manages(&w, "n1");
 	assert_int_equal(request(&w, "n1", false), MESH_E_CONFLICT);
@@ -249,10 +244,9 @@ static void what_could_not_come_back_is_refused(void **state)
 	world_close(&w);
 }
 
-static void only_what_requires_it_reboots_and_only_in_the_window(void **state)
+static void only_what_requires_it_reboots_and_only_in_the_window(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w);
 	says.required = false;
 	assert_int_equal(request(&w, "n0", true), 0);
@@ -274,7 +268,7 @@ static void only_what_requires_it_reboots_and_only_in_the_window(void **state)
 	world_close(&w);
 }
 
-static void windows(void **state)
+static void windows(void **)
 {
 	enum { MON = 4, SAT = 9, SUN }; /* days of January 1970, from 0 */
 	static const struct {
@@ -305,7 +299,6 @@ static void windows(void **state)
 		                             "02:00-03:00 UTC more",
 		                             "sat, 02:00-03:00" };
 	struct reboot_window w;
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++)
 		if (reboot_window_parse(table[i].text, &w, NULL) ||
 		    reboot_window_open(&w, table[i].day * 86400 + table[i].minute * 60) != table[i].open)
@@ -324,10 +317,9 @@ static void begin_with_members(struct world *w)
 	world_add_service(w, "db", 3, database);
 }
 
-static void it_waits_for_members_and_their_readiness(void **state)
+static void it_waits_for_members_and_their_readiness(void **)
 {
 	struct world w;
-	(void)state;
 	begin_with_members(&w);
 	program.sick_slot = 3;
 	warm_up(&w);
@@ -350,10 +342,9 @@ static void it_waits_for_members_and_their_readiness(void **state)
 	world_close(&w);
 }
 
-static void the_node_of_a_primary_goes_last(void **state)
+static void the_node_of_a_primary_goes_last(void **)
 {
 	struct world w;
-	(void)state;
 	begin_with_members(&w);
 	warm_up(&w);
 	program.elects = true;
@@ -414,10 +405,9 @@ static void reboots(struct world *w, const char *name)
 	assert_reboot(w, name, MD_REBOOT_DONE, "");
 }
 
-static void a_blocked_machine_lets_others_go_and_keeps_its_reason(void **state)
+static void a_blocked_machine_lets_others_go_and_keeps_its_reason(void **)
 {
 	struct world w;
-	(void)state;
 	begin_with_window(&w);
 	world_add_service(&w, "migrate", 1, job_on_n1);
 	world_run(&w);
@@ -445,10 +435,9 @@ static void a_blocked_machine_lets_others_go_and_keeps_its_reason(void **state)
 	world_close(&w);
 }
 
-static void a_reboot_by_hand_ends_the_warning_for_good(void **state)
+static void a_reboot_by_hand_ends_the_warning_for_good(void **)
 {
 	struct world w;
-	(void)state;
 	begin_with_window(&w);
 	says.busy = (char[]){ "a restore" };
 	EDIT_NODE(&w, "n1", n->description.reboot_required = true);
@@ -465,10 +454,9 @@ static void a_reboot_by_hand_ends_the_warning_for_good(void **state)
 	world_close(&w);
 }
 
-static void a_busy_machine_lets_others_go(void **state)
+static void a_busy_machine_lets_others_go(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w);
 	request_all(&w);
 	strs_add(&busy, world_node(&w, "n1")->meta.id);
@@ -478,10 +466,9 @@ static void a_busy_machine_lets_others_go(void **state)
 	world_close(&w);
 }
 
-static void a_window_that_cannot_work_says_so_and_takes_the_rest(void **state)
+static void a_window_that_cannot_work_says_so_and_takes_the_rest(void **)
 {
 	struct world w;
-	(void)state;
 	begin_with_window(&w);
 	assert_warns(&w, NULL);
 	EDIT_NODE(&w, "n2", n->description.no_unit = true);
@@ -511,10 +498,9 @@ static void a_window_that_cannot_work_says_so_and_takes_the_rest(void **state)
 	world_close(&w);
 }
 
-static void a_window_renews_libraries_once(void **state)
+static void a_window_renews_libraries_once(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w);
 	EDIT_NODE(&w, "n1",
 	          (strs_add(&n->description.replaced, "libssl.so.3 in haproxy"), n->description.replaced_at = w.now));
@@ -535,7 +521,7 @@ static void a_window_renews_libraries_once(void **state)
 	world_close(&w);
 }
 
-static void only_the_code_of_deleted_libraries_counts(void **state)
+static void only_the_code_of_deleted_libraries_counts(void **)
 {
 	static const char maps[] = "55d0-55d1 r-xp 00001000 08:01 11   /usr/sbin/haproxy (deleted)\n"
 				   "7f00-7f01 r--p 00000000 08:01 12   /old/libssl.so.3 (deleted)\n"
@@ -547,7 +533,6 @@ static void only_the_code_of_deleted_libraries_counts(void **state)
 				   "7f06-7f07 r-xp 00000000 00:00 0\n"
 				   "7f07-7f08 r-xp 00001000 08:01 16   /old/my modules/legacy.so (deleted)\n";
 	struct libraries found = { 0 };
-	(void)state;
 
 	libraries_parse(maps, "haproxy", &found);
 	assert_int_equal(found.names.n, 2);
@@ -596,10 +581,9 @@ static void add_shop(struct world *w)
 	world_run(w);
 }
 
-static void a_job_holds_the_machine_of_a_service_without_substitute(void **state)
+static void a_job_holds_the_machine_of_a_service_without_substitute(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w);
 	add_shop(&w);
 	world_add_service(&w, "invoices", 1, job_on_n0);
@@ -616,10 +600,9 @@ static void a_job_holds_the_machine_of_a_service_without_substitute(void **state
 	world_close(&w);
 }
 
-static void a_job_that_is_due_during_a_reboot_runs_before_the_next(void **state)
+static void a_job_that_is_due_during_a_reboot_runs_before_the_next(void **)
 {
 	struct world w;
-	(void)state;
 	begin_with_window(&w);
 	add_shop(&w);
 	world_add_service(&w, "invoices", 1, hourly_job_on_n0);
@@ -643,10 +626,9 @@ static void a_job_that_is_due_during_a_reboot_runs_before_the_next(void **state)
 	world_close(&w);
 }
 
-static void a_backup_holds_every_machine(void **state)
+static void a_backup_holds_every_machine(void **)
 {
 	struct world w;
-	(void)state;
 	begin_with_window(&w);
 	struct store_tx *tx = store_tx_new(w.s, w.now);
 	struct md_backup *backup = store_tx_create(tx, STORE_BACKUP, MD_BACKUP_ID);

@@ -79,24 +79,21 @@ static void run(int seconds)
 		assert_string_equal(md_release_state_names.names[release_newest(w.s, "s")->state], want);              \
 	} while (0)
 
-static int open_world(void **state)
+static int open_world(void **)
 {
-	(void)state;
 	world_open(&w, 7);
 	return 0;
 }
 
-static int close_world(void **state)
+static int close_world(void **)
 {
-	(void)state;
 	world_close(&w);
 	buf_fini(&said);
 	return 0;
 }
 
-static void a_refusal_names_all_errors_and_changes_nothing(void **state)
+static void a_refusal_names_all_errors_and_changes_nothing(void **)
 {
-	(void)state;
 	deploy(201, SERVICE("a", "v1", PORT("81"), "") "," SERVICE("old", "v1", "", ""));
 	run(10);
 	deploy(400,
@@ -113,9 +110,8 @@ static void a_refusal_names_all_errors_and_changes_nothing(void **state)
 	assert_true(world_running(&w, "s_a", "v1") && world_service(&w, "s_old") && !store_count(w.s, STORE_SECRET));
 }
 
-static void a_new_network_must_have_room_for_its_services(void **state)
+static void a_new_network_must_have_room_for_its_services(void **)
 {
-	(void)state;
 	deploy(400,
 	       "{'Kind':'network','Action':'create','Name':'n','Spec':{'Name':'n','Driver':'overlay','IPAM':{'Config':["
 	       "{'Subnet':'10.9.0.0/29'}]}}},%s,%s",
@@ -124,9 +120,8 @@ static void a_new_network_must_have_room_for_its_services(void **state)
 	assert_says(buf_str(&said), "no address left");
 }
 
-static void a_service_of_another_stack_is_left_alone(void **state)
+static void a_service_of_another_stack_is_left_alone(void **)
 {
-	(void)state;
 	world_add_service(&w, "s_a", 1, NULL);
 	deploy(400, SERVICE("a", "v1", "", ""));
 	assert_says(buf_str(&said), "already exists");
@@ -134,9 +129,8 @@ static void a_service_of_another_stack_is_left_alone(void **state)
 	assert_non_null(world_service(&w, "s_a"));
 }
 
-static void two_services_exchange_their_ports_and_names(void **state)
+static void two_services_exchange_their_ports_and_names(void **)
 {
-	(void)state;
 	deploy(201, SERVICE("a", "v1", PORT("81") NAMED("a.test"), "") "," SERVICE("b", "v1",
 	                                                                           PORT("82") NAMED("b.test"), ""));
 	run(10);
@@ -149,9 +143,8 @@ static void two_services_exchange_their_ports_and_names(void **state)
 	assert_says(buf_str(&said), "deploy that change first");
 }
 
-static void any_leader_follows_the_order_and_prunes_last(void **state)
+static void any_leader_follows_the_order_and_prunes_last(void **)
 {
-	(void)state;
 	deploy(201, SERVICE("web", "v1", PORT("81"), ""));
 	run(10);
 	deploy(201, REMOVE("service", "web") "," SERVICE("db", "v1", "", "") ",%s,%s",
@@ -171,10 +164,9 @@ static void any_leader_follows_the_order_and_prunes_last(void **state)
 	assert_int_equal(world_running(&w, "s_www", "v2"), 1);
 }
 
-static void a_renamed_service_gets_its_port_or_volume_at_once(void **state)
+static void a_renamed_service_gets_its_port_or_volume_at_once(void **)
 {
 	static const char mount[] = ",'Mounts':[{'Type':'bind','Source':'/d','Target':'/d'}]";
-	(void)state;
 	deploy(201, SERVICE("a", "v1", PORT("81"), "") "," STEP("create", "db", "v1", "%s", "", "", ""), mount);
 	deploy(201,
 	       REMOVE("service", "db") "," STEP("create", "pg", "v1", "%s", "", "",
@@ -190,9 +182,8 @@ static void a_renamed_service_gets_its_port_or_volume_at_once(void **state)
 	assert_null(world_service(&w, "s_x"));
 }
 
-static void a_failed_migration_leaves_the_old_services(void **state)
+static void a_failed_migration_leaves_the_old_services(void **)
 {
-	(void)state;
 	deploy(201, SERVICE("web", "v1", "", "") "," SERVICE("old", "v1", "", ""));
 	run(10);
 	deploy(201, REMOVE("service", "old") "," STEP("create", "migrate", "bad", "", ONCE, JOB, "") "," SERVICE(
@@ -230,9 +221,8 @@ static void each_rollout_that_cannot_go_on_ends_with_its_reason(void **state)
 	}
 }
 
-static void a_label_that_makes_a_name_dead_fails_its_release(void **state)
+static void a_label_that_makes_a_name_dead_fails_its_release(void **)
 {
-	(void)state;
 	deploy(201, SERVICE("a", "v1", NAMED("a.test"), ""));
 	run(1);
 	const struct md_task *t = store_all(w.s, STORE_TASK).v[0];
@@ -244,9 +234,8 @@ static void a_label_that_makes_a_name_dead_fails_its_release(void **state)
 	assert_release("failed", "the front door calls port 81");
 }
 
-static void a_release_that_starts_no_task_is_not_watched(void **state)
+static void a_release_that_starts_no_task_is_not_watched(void **)
 {
-	(void)state;
 	deploy(201, SERVICE("a", "v1", REPLICAS("2"), ""));
 	run(2);
 	assert_release("running", "");
@@ -266,9 +255,8 @@ static void a_release_that_starts_no_task_is_not_watched(void **state)
 	assert_release("completed", "");
 }
 
-static void a_label_does_not_end_the_watch_of_a_new_task(void **state)
+static void a_label_does_not_end_the_watch_of_a_new_task(void **)
 {
-	(void)state;
 	deploy(201, SERVICE("a", "v1", "", ""));
 	run(1);
 	deploy(201, SERVICE("a", "v1", ",'Labels':{'note':'x'}", ""));
@@ -278,9 +266,8 @@ static void a_label_does_not_end_the_watch_of_a_new_task(void **state)
 	assert_release("completed", "");
 }
 
-static void a_label_after_a_crash_is_watched(void **state)
+static void a_label_after_a_crash_is_watched(void **)
 {
-	(void)state;
 	deploy(201, SERVICE("a", "v1", "", ""));
 	run(10);
 	const struct md_task *t = store_all(w.s, STORE_TASK).v[0];
@@ -295,10 +282,9 @@ static void a_label_after_a_crash_is_watched(void **state)
 	assert_release("completed", "");
 }
 
-static void slow_and_resting_services_are_no_failure(void **state)
+static void slow_and_resting_services_are_no_failure(void **)
 {
 	static const char slow[] = REPLICAS("3") ",'UpdateConfig':{'Parallelism':1,'Delay':400000000000}";
-	(void)state;
 	for (int i = 1; i <= 2; i++) {
 		deploy(201, SERVICE("slow", "v%d", "%s", "") ",%s,%s,%s,%s,%s", i, slow,
 		       STEP("create", "step", "once", "", ONCE, "", ""),
@@ -312,10 +298,9 @@ static void slow_and_resting_services_are_no_failure(void **state)
 	assert_int_equal(world_running(&w, "s_slow", "v2"), 3);
 }
 
-static void neither_scaling_nor_failures_push_the_way_back_out(void **state)
+static void neither_scaling_nor_failures_push_the_way_back_out(void **)
 {
 	CLEAN_MAP struct map images = { 0 };
-	(void)state;
 	for (int i = 1; i <= 12; i++) {
 		deploy(201, SERVICE("a", "v%d", "", ""), i);
 		deploy(200, SERVICE("a", "v%d", "", ""), i);
@@ -336,10 +321,9 @@ static void neither_scaling_nor_failures_push_the_way_back_out(void **state)
 	assert_true(map_has(&images, "v12"));
 }
 
-static void a_job_that_has_failed_runs_again_and_one_that_works_has_time(void **state)
+static void a_job_that_has_failed_runs_again_and_one_that_works_has_time(void **)
 {
 	static const char web[] = SERVICE("web", "v1", "", AFTER("job", "completed_successfully"));
-	(void)state;
 	deploy(201, STEP("update", "job", "bad", "", ONCE, JOB, "") ",%s", web);
 	run(10);
 	assert_release("failed", "exit 3");
@@ -362,9 +346,8 @@ static void a_job_that_has_failed_runs_again_and_one_that_works_has_time(void **
 	assert_true(world_service(&w, "s_job") && !world_service(&w, "s_renamed"));
 }
 
-static void a_change_of_a_scheduled_job_does_not_wait_for_its_run(void **state)
+static void a_change_of_a_scheduled_job_does_not_wait_for_its_run(void **)
 {
-	(void)state;
 	for (int i = 1; i <= 2; i++) {
 		deploy(201, SERVICE("cron", "v%d", JOB ",'Labels':{'mesh.cron':'* * * * *'}", ""), i);
 		run(70);
@@ -372,9 +355,8 @@ static void a_change_of_a_scheduled_job_does_not_wait_for_its_run(void **state)
 	}
 }
 
-static void a_version_of_a_secret_stays_while_a_release_uses_it(void **state)
+static void a_version_of_a_secret_stays_while_a_release_uses_it(void **)
 {
-	(void)state;
 	deploy(201, SECRET("k") "," STEP("create", "a", "v0", ",'Secrets':[{'SecretName':'s_k'}]", "", "", ""));
 	for (int i = 1; i <= RELEASES_KEPT; i++) {
 		run(10);
@@ -384,9 +366,8 @@ static void a_version_of_a_secret_stays_while_a_release_uses_it(void **state)
 	assert_int_equal(store_count(w.s, STORE_SECRET), 0);
 }
 
-static void a_stack_that_is_removed_stays_away(void **state)
+static void a_stack_that_is_removed_stays_away(void **)
 {
-	(void)state;
 	deploy(201, SERVICE("a", "v1", "", "") "," SERVICE("b", "v1", "", AFTER("a", "started")));
 	struct store_tx *tx = store_tx_new(w.s, w.now);
 	store_tx_delete(tx, STORE_SERVICE, world_service(&w, "s_a")->meta.id);
@@ -455,10 +436,9 @@ static void roll_back_to(int version, int replicas)
 	rollback_of = 0;
 }
 
-static void each_deploy_of_replicas_is_a_step_to_undo(void **state)
+static void each_deploy_of_replicas_is_a_step_to_undo(void **)
 {
 	static const int deploys[][2] = { { 1, 1 }, { 1, 0 }, { 2, 1 }, { 2, 3 }, { 2, 1 }, { 2, 2 }, { 2, 0 } };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(deploys); i++)
 		deploy_version(deploys[i][0], deploys[i][1]);
 	by_hand(UPDATE, "s_web", NULL, 5);
@@ -468,9 +448,8 @@ static void each_deploy_of_replicas_is_a_step_to_undo(void **state)
 	assert_int_equal(stack_way_back(w.s, "s"), 0);
 }
 
-static void a_version_that_is_left_by_hand_is_left_with_all_its_replica_counts(void **state)
+static void a_version_that_is_left_by_hand_is_left_with_all_its_replica_counts(void **)
 {
-	(void)state;
 	deploy_version(1, 1);
 	deploy_version(2, 1);
 	deploy_version(2, 2);
@@ -479,9 +458,8 @@ static void a_version_that_is_left_by_hand_is_left_with_all_its_replica_counts(v
 }
 
 /* Version 0.3.0 kept only the last two releases that scale. */
-static void old_code_does_not_stand_in_for_forgotten_replica_counts(void **state)
+static void old_code_does_not_stand_in_for_forgotten_replica_counts(void **)
 {
-	(void)state;
 	deploy_version(1, 1);
 	deploy_version(2, 1);
 	deploy_version(2, 3);
@@ -496,9 +474,8 @@ static void old_code_does_not_stand_in_for_forgotten_replica_counts(void **state
 }
 
 /* Version 0.2.0 stored such states, as releases without steps. */
-static void a_state_that_was_found_scaled_is_no_way_back(void **state)
+static void a_state_that_was_found_scaled_is_no_way_back(void **)
 {
-	(void)state;
 	deploy_version(1, 2);
 	deploy_version(1, 0);
 	const struct schema *step = md_release_schema.fields[md_json_field(&md_release_schema, "Services")].sub;
@@ -509,9 +486,8 @@ static void a_state_that_was_found_scaled_is_no_way_back(void **state)
 	assert_way_back("v1*2");
 }
 
-static void a_version_that_was_found_stays_a_way_back(void **state)
+static void a_version_that_was_found_stays_a_way_back(void **)
 {
-	(void)state;
 	deploy_version(1, 2);
 	by_hand(UPDATE, "s_web", "v5", -1);
 	run(60);
@@ -520,9 +496,8 @@ static void a_version_that_was_found_stays_a_way_back(void **state)
 	assert_way_back("v5*2");
 }
 
-static void a_rollback_does_not_switch_off_what_was_off_for_a_deploy(void **state)
+static void a_rollback_does_not_switch_off_what_was_off_for_a_deploy(void **)
 {
-	(void)state;
 	deploy_version(1, 2);
 	by_hand(UPDATE, "s_web", NULL, 0);
 	deploy_version(2, 2);
@@ -546,9 +521,8 @@ static void a_rollback_does_not_switch_off_what_was_off_for_a_deploy(void **stat
 	assert_way_back("v6*1");
 }
 
-static void a_rollback_leaves_the_newest_version_whatever_was_done_by_hand(void **state)
+static void a_rollback_leaves_the_newest_version_whatever_was_done_by_hand(void **)
 {
-	(void)state;
 	deploy_version(1, 1);
 	deploy_version(2, 1);
 	by_hand(ROLLBACK, "s_web", NULL, -1);
@@ -569,9 +543,8 @@ static void a_rollback_leaves_the_newest_version_whatever_was_done_by_hand(void 
 	assert_way_back("v4*2");
 }
 
-static void a_version_that_was_left_by_hand_does_not_come_back(void **state)
+static void a_version_that_was_left_by_hand_does_not_come_back(void **)
 {
-	(void)state;
 	for (int version = 1; version <= 3; version++)
 		deploy_version(version, 1);
 	by_hand(ROLLBACK, "s_web", NULL, -1);
@@ -584,9 +557,8 @@ static void a_version_that_was_left_by_hand_does_not_come_back(void **state)
 	assert_way_back("v1*1");
 }
 
-static void undoing_a_deploy_of_a_job_leaves_the_code(void **state)
+static void undoing_a_deploy_of_a_job_leaves_the_code(void **)
 {
-	(void)state;
 	deploy_version(1, 1);
 	deploy_version(2, 1);
 	for (int i = 0; i < 2; i++) {
@@ -707,9 +679,8 @@ static void a_later_intent_lets_a_job_end_and_starts_nothing_after_it(void **sta
 	}
 }
 
-static void scaling_restarts_and_the_same_job_cancel_nothing(void **state)
+static void scaling_restarts_and_the_same_job_cancel_nothing(void **)
 {
-	(void)state;
 	begin_migration(MIGRATION("long", "", JOB));
 	by_hand(UPDATE, "s_web", NULL, 0);
 	by_hand(FORCE, "s_worker", NULL, -1);
@@ -748,9 +719,8 @@ static void dockers_client_takes_over_the_job_that_its_file_has(void **state)
 	}
 }
 
-static void a_new_token_leaves_completed_tasks_up_to_date(void **state)
+static void a_new_token_leaves_completed_tasks_up_to_date(void **)
 {
-	(void)state;
 	for (int i = 0; i < 2; i++) {
 		deploy(201,
 		       SERVICE("job", "once", JOB, ",'RegistryAuth':'t%d'") "," STEP("update", "step", "once", "", ONCE,

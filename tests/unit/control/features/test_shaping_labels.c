@@ -21,7 +21,7 @@ static uint64_t parsed(const char *label, const char *value)
 	return n;
 }
 
-static void values_are_read_whole(void **state)
+static void values_are_read_whole(void **)
 {
 	static const char *const rates[] = { "",        "100",       "100M",   "100mbps", "mbit",
 		                             "999kbit", "101gbit",   "-1mbit", "1e2mbit", "0x10mbit",
@@ -29,7 +29,6 @@ static void values_are_read_whole(void **state)
 	static const char *const nears[] = {
 		"", "zone", "node.labels.", "node,node", "node.labels.zone,node", "node.labels.zone==a"
 	};
-	(void)state;
 	assert_int_equal(parsed(MD_LABEL_BANDWIDTH_OUT, "1000kbit"), 1000000);
 	assert_int_equal(parsed(MD_LABEL_BANDWIDTH_OUT, "4.1Mbit"), 4100000);
 	assert_int_equal(parsed(MD_LABEL_BANDWIDTH_OUT, "100gbit"), 100000000000);
@@ -67,20 +66,18 @@ static void expect(const struct world *w, const struct feature *f, const char *n
 		fail_msg("'%s' lacks '%s'", got, words);
 }
 
-static void a_limit_needs_interfaces_of_the_task(void **state)
+static void a_limit_needs_interfaces_of_the_task(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	expect(&w, &bandwidth_feature, NULL, "admitted");
 	expect(&w, &bandwidth_feature, "host", "no interfaces of its own");
 	world_close(&w);
 }
 
-static void near_needs_a_virtual_ip(void **state)
+static void near_needs_a_virtual_ip(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	expect(&w, &near_feature, NULL, "needs a virtual IP");
 	expect(&w, &near_feature, "host", "needs a virtual IP");
@@ -90,11 +87,10 @@ static void near_needs_a_virtual_ip(void **state)
 	world_close(&w);
 }
 
-static void nodes_learn_only_the_labels_that_services_name(void **state)
+static void nodes_learn_only_the_labels_that_services_name(void **)
 {
 	struct world w;
 	SCH_LOCAL(dp_node, o);
-	(void)state;
 	three_nodes(&w);
 	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n1")->meta.id, struct md_node, n,
 	           smap_set(&n->spec.labels, "zone", "east"));

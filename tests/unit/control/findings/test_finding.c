@@ -4,10 +4,9 @@
 #include "control/findings/finding.h"
 #include "tests/support/test.h"
 
-static void a_copy_outlives_its_original(void **state)
+static void a_copy_outlives_its_original(void **)
 {
 	CLEAN_FINDINGS struct findings all = { 0 }, copies = { 0 };
-	(void)state;
 	struct finding *f = finding_add(&all, FINDING_ERROR, FOUND_VOLUME, "n2", "mount that disk", "it is missing");
 	f->item = xstrdup("rows");
 	f->root = xstrdup("node n2");

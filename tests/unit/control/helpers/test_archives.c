@@ -51,32 +51,28 @@ static void need_setns(void)
 	}
 }
 
-static void sparse_files_are_copied_in(void **state)
+static void sparse_files_are_copied_in(void **)
 {
-	(void)state;
 	need_setns();
 	for_each_writer("./mesh-files put $PWD/out pid $$ <a.tar && " SAME_WITH_HOLES);
 }
 
-static void sparse_files_are_in_a_build_context(void **state)
+static void sparse_files_are_in_a_build_context(void **)
 {
-	(void)state;
 	for_each_writer("zstd -f a.tar && PATH= ./mesh-layer extract a.tar.zst out && " SAME_WITH_HOLES);
 }
 
-static void a_layer_with_sparse_files_keeps_its_digest(void **state)
+static void a_layer_with_sparse_files_keeps_its_digest(void **)
 {
-	(void)state;
 	for_each_writer(
 		"h=$(sha256sum <a.tar | cut -c-64) && ./mesh-layer unpack a.tar 0 -1 out recipe $h && " SAME_WITH_HOLES
 		" && ./mesh-layer tar out recipe $h >b.tar && cmp a.tar b.tar && "
 		"./mesh-layer save c.tar layer l out recipe $h && tar -xOf c.tar l | cmp - a.tar");
 }
 
-static void the_members_of_an_image_archive_may_be_sparse(void **state)
+static void the_members_of_an_image_archive_may_be_sparse(void **)
 {
 	char path[128];
-	(void)state;
 	run("archive", f,
 	    "mkdir box && tar -C src -cf box/l.tar . && h=$(sha256sum <box/l.tar | cut -c-64) && fallocate -d "
 	    "box/l.tar && "
@@ -90,9 +86,8 @@ static void the_members_of_an_image_archive_may_be_sparse(void **state)
 	run("files", f, "diff -r src images/layers/1");
 }
 
-static void attributes_and_old_times_are_copied_in(void **state)
+static void attributes_and_old_times_are_copied_in(void **)
 {
-	(void)state;
 	need_setns();
 	run("attributes", f,
 	    "rm -rf out; mkdir out && touch -d @-1000 old && /usr/bin/python3 -c 'import os; os.setxattr(\"old\", "
@@ -105,7 +100,7 @@ static void attributes_and_old_times_are_copied_in(void **state)
 
 /* ---- compression: with an empty PATH, no program is found ---- */
 
-static void zstd_needs_no_program(void **state)
+static void zstd_needs_no_program(void **)
 {
 	static const char *const forms[] = {
 		"zstd <p.tar",
@@ -114,7 +109,6 @@ static void zstd_needs_no_program(void **state)
 		"cat p.tar | zstd -1 --long=30",
 		"gzip -1 <p.tar",
 	};
-	(void)state;
 	run("plain", f, "tar -C src -cf p.tar .");
 	for (size_t i = 0; i < ARRAY_SIZE(forms); i++) {
 		CLEAN_FREE char *script =
@@ -127,9 +121,8 @@ static void zstd_needs_no_program(void **state)
 	}
 }
 
-static void a_missing_program_is_named_with_its_package(void **state)
+static void a_missing_program_is_named_with_its_package(void **)
 {
-	(void)state;
 	run("xz", f, "echo x | xz >z && PATH= ./mesh-layer decompress z plain 2>&1 | grep 'apt install xz-utils'");
 	run("bzip2", f,
 	    "rm -rf out; mkdir out; echo x | bzip2 >z && "
@@ -183,7 +176,7 @@ static int read_first(void)
 
 static const struct tar_header file = { .name = "file", .type = '0', .uid = "1750", .magic = "ustar" };
 
-static void wrong_records_are_refused(void **state)
+static void wrong_records_are_refused(void **)
 {
 	static const char *const wrong[] = {
 		"uid=alice",
@@ -202,7 +195,6 @@ static void wrong_records_are_refused(void **state)
 		"GNU.sparse.size=9 GNU.sparse.numblocks=2 GNU.sparse.map=0,4",
 		"GNU.sparse.size=9 GNU.sparse.numbytes=4 GNU.sparse.offset=4",
 	};
-	(void)state;
 	add_pax("GNU.sparse.size=9 GNU.sparse.map=5,4");
 	add_header(file, "data", 4);
 	assert_int_equal(read_first(), 1);
@@ -215,10 +207,9 @@ static void wrong_records_are_refused(void **state)
 	}
 }
 
-static void headers_mean_what_they_do_in_go(void **state)
+static void headers_mean_what_they_do_in_go(void **)
 {
 	struct tar_header h = file;
-	(void)state;
 	add_pax("uid=777");
 	add_pax("linkpath= mtime=-1.25");
 	add_header(file, "", 0);
@@ -265,9 +256,8 @@ static void headers_mean_what_they_do_in_go(void **state)
 }
 
 /* Go's reader takes an archive that ends in the padding of its last file, and none that ends in the file. */
-static void the_last_padding_may_be_missing(void **state)
+static void the_last_padding_may_be_missing(void **)
 {
-	(void)state;
 	run("padding", f,
 	    "rm -rf out && mkdir out && tar -C src -cf - plain | head -c 514 >a.tar && ./mesh-layer extract a.tar out "
 	    "&& "

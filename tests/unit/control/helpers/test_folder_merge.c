@@ -10,16 +10,14 @@
 
 static char dir[32];
 
-static int make_dir(void **state)
+static int make_dir(void **)
 {
-	(void)state;
 	strcpy(dir, "/tmp/mesh-merge-XXXXXX");
 	return !mkdtemp(dir) || shell("mkdir %s/folder", dir);
 }
 
-static int remove_dir(void **state)
+static int remove_dir(void **)
 {
-	(void)state;
 	return shell("rm -r %s", dir);
 }
 
@@ -46,9 +44,8 @@ static bool is_empty(void)
 	return folder_is_empty(folder);
 }
 
-static void files_follow_the_releases_and_data_stays(void **state)
+static void files_follow_the_releases_and_data_stays(void **)
 {
-	(void)state;
 	release("mkdir -p a/b && echo 1 | tee page a/b/gone >x && ln -s page link");
 	assert_true(is_empty());
 	assert_shell("echo row >rows");
@@ -58,9 +55,8 @@ static void files_follow_the_releases_and_data_stays(void **state)
 	assert_shell("test \"$(echo *) $(cat link rows x/y | xargs)\" = 'link page rows x 2 row 2'");
 }
 
-static void a_file_that_a_task_has_changed_is_kept(void **state)
+static void a_file_that_a_task_has_changed_is_kept(void **)
 {
-	(void)state;
 	release("echo 1 | tee same changed >dropped");
 	assert_shell("echo a | tee same changed dropped added >folder");
 	release("echo 1 >same && echo 2 | tee changed >added && mkdir folder");
@@ -71,9 +67,8 @@ static void a_file_that_a_task_has_changed_is_kept(void **state)
 	assert_shell("test \"$(cat changed changed.mesh-old changed.mesh-old.2 | xargs)\" = '3 a b'");
 }
 
-static void a_write_in_the_second_of_the_release_is_seen(void **state)
+static void a_write_in_the_second_of_the_release_is_seen(void **)
 {
-	(void)state;
 	release("echo 1 >count");
 	assert_shell("t=$(stat -c %Y count) && echo 2 >count && touch -d @$t.5 count");
 	assert_false(is_empty());
@@ -81,24 +76,22 @@ static void a_write_in_the_second_of_the_release_is_seen(void **state)
 	assert_shell("grep -q 2 count");
 }
 
-static void a_file_with_the_same_contents_is_not_set_aside(void **state)
+static void a_file_with_the_same_contents_is_not_set_aside(void **)
 {
-	(void)state;
 	assert_shell("echo 1 >page");
 	release("echo 1 >page");
 	assert_shell("test \"$(echo *)\" = page");
 	assert_true(is_empty());
 }
 
-static void a_manifest_that_is_no_file_counts_as_empty(void **state)
+static void a_manifest_that_is_no_file_counts_as_empty(void **)
 {
-	(void)state;
 	assert_shell("mkfifo " MANIFEST_NAME " page");
 	release(": >page");
 	assert_shell("test -f " MANIFEST_NAME " -a -f page -a -p page.mesh-old");
 }
 
-static void damaged_entries_are_passed_over(void **state)
+static void damaged_entries_are_passed_over(void **)
 {
 	static const char text[] = "ff 3 7 a b\0"
 				   "zz 1 1 hash\0"
@@ -106,7 +99,6 @@ static void damaged_entries_are_passed_over(void **state)
 				   "1 2 3\0"
 				   "1 2 3 cut";
 	struct map read = { 0 };
-	(void)state;
 	manifest_parse(text, sizeof(text) - 1, &read);
 
 	const struct manifest_entry expected = { 0xff, 3, 7 };

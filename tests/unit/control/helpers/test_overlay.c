@@ -41,15 +41,13 @@ static bool upper_is_whole(bool marked)
 	return whole;
 }
 
-static void the_upper_directory_has_all_that_was_changed(void **state)
+static void the_upper_directory_has_all_that_was_changed(void **)
 {
-	(void)state;
 	assert_true(upper_is_whole(true));
 }
 
-static void a_container_of_an_earlier_release_keeps_the_defaults(void **state)
+static void a_container_of_an_earlier_release_keeps_the_defaults(void **)
 {
-	(void)state;
 	assert_false(upper_is_whole(false));
 }
 

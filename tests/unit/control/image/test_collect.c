@@ -3,7 +3,7 @@
 #include "control/image/collect.h"
 #include "tests/support/images_fixture.h"
 
-static void nothing_is_lost(void **state)
+static void nothing_is_lost(void **)
 {
 	static const struct {
 		struct image_facts image;
@@ -22,7 +22,6 @@ static void nothing_is_lost(void **state)
 		{ { "committed without a name", 0 }, false },
 	};
 	struct str_list ready = { 0 };
-	(void)state;
 	strs_add(&ready, "ready");
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
 		if (image_dispensable(&rows[i].image, &ready) != rows[i].goes)
@@ -45,9 +44,8 @@ static void assert_plan(int64_t before, uint64_t wanted, const char *expected)
 	strs_clear(&ids);
 }
 
-static void the_oldest_go_until_there_is_room(void **state)
+static void the_oldest_go_until_there_is_room(void **)
 {
-	(void)state;
 	assert_plan(10, 0, "");
 	assert_plan(21, 0, "ab");
 	assert_plan(0, 10, "a");

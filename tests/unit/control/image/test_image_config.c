@@ -7,7 +7,7 @@
 #include "control/api/images/images.h"
 #include "tests/support/test.h"
 
-static void references_read_as_docker_reads_them(void **state)
+static void references_read_as_docker_reads_them(void **)
 {
 	static const struct {
 		const char *ref, *full; /* full NULL: refused */
@@ -30,7 +30,6 @@ static void references_read_as_docker_reads_them(void **state)
 		{ "a//b", NULL },
 		{ "../etc", NULL },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		char out[512];
 		int rc = image_ref_normalize(cases[i].ref, out, NULL);
@@ -44,9 +43,8 @@ static void references_read_as_docker_reads_them(void **state)
 	assert_string_equal(familiar, "nginx:1");
 }
 
-static void only_the_loopback_needs_no_tls(void **state)
+static void only_the_loopback_needs_no_tls(void **)
 {
-	(void)state;
 	assert_true(image_ref_on_loopback("localhost/a:1"));
 	assert_true(image_ref_on_loopback("localhost:5000/a:1"));
 	assert_true(image_ref_on_loopback("127.0.0.9:5000/a:1"));
@@ -56,9 +54,8 @@ static void only_the_loopback_needs_no_tls(void **state)
 	assert_false(image_ref_on_loopback("example.org/localhost:1"));
 }
 
-static void a_config_is_read_whole(void **state)
+static void a_config_is_read_whole(void **)
 {
-	(void)state;
 	static const char json[] =
 		"{\"created\":\"2024-01-01T00:00:00Z\",\"architecture\":\"amd64\",\"os\":\"linux\",\"config\":{"
 		"\"Entrypoint\":[\"/a\"],\"Cmd\":[\"b\"],\"Env\":[\"X=1\"],\"User\":\"u\",\"WorkingDir\":\"/w\","
@@ -84,7 +81,7 @@ static void a_config_is_read_whole(void **state)
 	image_config_clear(&c);
 }
 
-static void platforms_are_taken_apart(void **state)
+static void platforms_are_taken_apart(void **)
 {
 	static const struct {
 		const char *text, *parts; /* parts NULL: refused */
@@ -98,7 +95,6 @@ static void platforms_are_taken_apart(void **state)
 		      { "/amd64", NULL },
 		      { "a/b/c/d", NULL },
 		      { "linux/a b", NULL } };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		char parts[3][32], got[128];
 		int rc = image_platform_parse(cases[i].text, parts, NULL);
@@ -109,7 +105,7 @@ static void platforms_are_taken_apart(void **state)
 	}
 }
 
-static void lines_of_a_dockerfile_change_a_config(void **state)
+static void lines_of_a_dockerfile_change_a_config(void **)
 {
 	static const struct {
 		const char *line, *config; /* config NULL: refused */
@@ -124,7 +120,6 @@ static void lines_of_a_dockerfile_change_a_config(void **state)
 		{ "RUN ls", NULL },
 		{ "CMD", NULL },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct mesh_err err = { 0 };
 		json_t *c = json_object();
@@ -137,7 +132,7 @@ static void lines_of_a_dockerfile_change_a_config(void **state)
 	}
 }
 
-static void changes_know_the_images_variables(void **state)
+static void changes_know_the_images_variables(void **)
 {
 	static const struct {
 		const char *line, *env;
@@ -149,7 +144,6 @@ static void changes_know_the_images_variables(void **state)
 		{ "ENV E=${E:-none}${PATH:+some}${E:+x}$", "[\"PATH=/bin\",\"E=nonesome$\"]" },
 		{ "ENV E=${PATH", "[\"PATH=/bin\",\"E=${PATH\"]" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct mesh_err err = { 0 };
 		json_t *c = json_pack("{s:[s,s]}", "Env", "PATH=/bin", "E=");
@@ -161,7 +155,7 @@ static void changes_know_the_images_variables(void **state)
 	}
 }
 
-static void credentials_become_an_authfile(void **state)
+static void credentials_become_an_authfile(void **)
 {
 	static const struct {
 		const char *header, *file; /* file NULL: refused */
@@ -177,7 +171,6 @@ static void credentials_become_an_authfile(void **state)
 		/* {"registrytoken":"tok"} */
 		{ "eyJyZWdpc3RyeXRva2VuIjoidG9rIn0=", NULL },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		char *text = NULL;
 		int rc = image_auth_file("reg:5000", cases[i].header, &text, NULL);
@@ -189,7 +182,7 @@ static void credentials_become_an_authfile(void **state)
 }
 
 /* Only images are pulled: no stages, and nothing that a variable leaves open. */
-static void a_dockerfile_names_its_images(void **state)
+static void a_dockerfile_names_its_images(void **)
 {
 	static const char file[] =
 		"# FROM comment\nARG V=3\nARG BASE=\"python:$V\"\nARG OPEN\n"
@@ -197,7 +190,6 @@ static void a_dockerfile_names_its_images(void **state)
 		"FROM node:${V:-7}\nRUN x --from=nothing\nCOPY --from=build a b\nCOPY --from=0 a b\nFROM scratch\n"
 		"FROM ${A:+odd}\nFROM $OPEN\nFROM BUILD\nFROM python:3\r\n";
 	struct str_list args = { 0 }, out = { 0 };
-	(void)state;
 	image_build_bases(file, &args, &out);
 	assert_int_equal(out.n, 3);
 	assert_string_equal(out.v[0], "python:3");
@@ -212,9 +204,8 @@ static void a_dockerfile_names_its_images(void **state)
 	strs_clear(&args);
 }
 
-static void a_dockerfile_may_be_meant_for_buildkit(void **state)
+static void a_dockerfile_may_be_meant_for_buildkit(void **)
 {
-	(void)state;
 	assert_null(
 		image_build_for_buildkit("FROM a\nRUN ln --link a $((1<<2))\nCOPY --chown=1 --linked a b\n# --link"));
 	assert_string_equal(image_build_for_buildkit("FROM a\nCOPY --chown=1 \\\n --link a b\n"), "--link");
@@ -222,23 +213,21 @@ static void a_dockerfile_may_be_meant_for_buildkit(void **state)
 	assert_string_equal(image_build_for_buildkit("FROM a\nRUN <<EOF\nx\nEOF\n"), "a here-document");
 }
 
-static void a_step_may_have_a_bind_mount(void **state)
+static void a_step_may_have_a_bind_mount(void **)
 {
-	(void)state;
 	assert_true(image_build_binds("FROM a\nRUN --mount=type=cache,target=/c \\\n --mount=target=/s,type=bind x"));
 	assert_true(image_build_binds("FROM a\nRUN --mount=from=b,target=/s find -type=f"));
 	assert_false(image_build_binds("FROM a\nRUN --mount=type=cache,target=/c run --mount=type=bind"));
 }
 
 /* Words of a command are no instructions, wherever its lines break. */
-static void a_command_may_have_several_lines(void **state)
+static void a_command_may_have_several_lines(void **)
 {
 	static const char file[] =
 		"FROM \\\n  one\nRUN sql 'select * \\  \r\n# a comment\n\n  from users'\n"
 		"RUN <<-EOF python3 <<\"TWO\" # <<no\nfrom os import path\n\tEOF\nfrom x\nEOF2\nTWO\r\n"
 		"RUN echo $((1<<2)) <<<x << <<never\nCOPY \\\n--from=two a b\nFROM three \\";
 	struct str_list args = { 0 }, out = { 0 };
-	(void)state;
 	image_build_bases(file, &args, &out);
 	assert_int_equal(out.n, 3);
 	assert_string_equal(out.v[0], "one");
@@ -247,13 +236,12 @@ static void a_command_may_have_several_lines(void **state)
 	strs_clear(&out);
 }
 
-static void credentials_of_several_registries(void **state)
+static void credentials_of_several_registries(void **)
 {
 	/* {"https://index.docker.io/v1/":{"username":"a"},"reg:5000":{"username":"b"}} */
 	static const char config[] = "eyJodHRwczovL2luZGV4LmRvY2tlci5pby92MS8iOnsidXNlcm5hbWUiOiJhIn0sInJlZzo1MDAwIjp7I"
 				     "nVzZXJuYW1lIjoiYiJ9fQ==";
 	char *hub = image_auth_of(config, "nginx"), *own = image_auth_of(config, "reg:5000/x:1");
-	(void)state;
 	assert_string_equal(hub, "eyJ1c2VybmFtZSI6ImEifQ==");
 	assert_string_equal(own, "eyJ1c2VybmFtZSI6ImIifQ==");
 	assert_null(image_auth_of(config, "reg:1/x"));

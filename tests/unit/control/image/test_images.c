@@ -129,9 +129,8 @@ static void packed_archives_arrive(void **state)
 }
 
 static enum image_use used_by; /* what use_of answers for every image */
-static enum image_use use_of(void *arg, const char *id, char container[65])
+static enum image_use use_of(void *, const char *, char container[65])
 {
-	(void)arg, (void)id;
 	strcpy(container, "c0ffee");
 	return used_by;
 }

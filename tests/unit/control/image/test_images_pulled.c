@@ -32,9 +32,8 @@ static void ask_node(void *arg, struct images_fetch *f)
 	uv_timer_start(&n->timer, on_asked, 0, 0);
 }
 
-static void on_node_closed(uv_handle_t *h)
+static void on_node_closed(uv_handle_t *)
 {
-	(void)h;
 }
 
 static void want(struct fixture *f, const char *ref, int code)

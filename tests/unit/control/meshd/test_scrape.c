@@ -13,25 +13,22 @@ static struct scrape *scrape;
 static struct sockaddr_in at = { .sin_family = AF_INET };
 static struct buf answer, text;
 
-static void metrics(void *arg, struct buf *out)
+static void metrics(void *, struct buf *out)
 {
-	(void)arg;
 	buf_put(out, text.data, text.len);
 }
 
-static bool health(void *arg, unsigned port, struct buf *out)
+static bool health(void *, unsigned port, struct buf *out)
 {
-	(void)arg;
 	buf_printf(out, "port %u\n", port);
 	return port != 81;
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
 	static const struct scrape_ops ops = { metrics, health };
 	int rc = -1;
 
-	(void)state;
 	assert_int_equal(open_loop(NULL), 0);
 	for (unsigned i = 0; i < LINES; i++)
 		buf_printf(&text, "mesh %u\n", i);
@@ -44,9 +41,8 @@ static int setup(void **state)
 	return rc;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	scrape_close(scrape);
 	buf_fini(&answer);
 	buf_fini(&text);
@@ -72,11 +68,10 @@ static const char *body(void)
 	return strstr(buf_str(&answer), "\r\n\r\n") + 4;
 }
 
-static void answers(void **state)
+static void answers(void **)
 {
 	char endless[4097] = "";
 
-	(void)state;
 	assert_int_equal(ask("GET /health HTTP/1.1\r\n\r\n"), 200);
 	assert_string_equal(body(), "port 0\n");
 	assert_int_equal(ask("GET /health/81 HTTP/1.1\r\n\r\n"), 503);
@@ -89,11 +84,10 @@ static void answers(void **state)
 	assert_int_equal(ask(memset(endless, 'x', sizeof(endless) - 1)), 400);
 }
 
-static void slow_clients_hold_nobody_up(void **state)
+static void slow_clients_hold_nobody_up(void **)
 {
 	int writer = dial("GET /hea"), reader = dial("GET /metrics HTTP/1.1\r\n\r\n");
 
-	(void)state;
 	await(reader, POLLIN);
 	assert_int_equal(ask("GET /health HTTP/1.1\r\n\r\n"), 200);
 	send_all(writer, "lth HTTP/1.0\n\n", 14);
@@ -102,11 +96,10 @@ static void slow_clients_hold_nobody_up(void **state)
 	assert_true(streq(body(), buf_str(&text)));
 }
 
-static void connections_are_limited(void **state)
+static void connections_are_limited(void **)
 {
 	int open[CONNS_MAX];
 
-	(void)state;
 	for (int i = 0; i < CONNS_MAX; i++)
 		open[i] = dial("GET /health HTTP/1.1\r\n");
 	assert_int_equal(ask(""), 0);
@@ -117,9 +110,8 @@ static void connections_are_limited(void **state)
 	assert_int_equal(ask("GET /health HTTP/1.1\r\n\r\n"), 200);
 }
 
-static void a_client_waits_for_the_next_process(void **state)
+static void a_client_waits_for_the_next_process(void **)
 {
-	(void)state;
 	assert_int_equal(losses, 0);
 	assert_true(child() > 0 && !kill(child(), SIGKILL));
 	while (!losses)

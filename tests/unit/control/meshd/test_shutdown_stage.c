@@ -3,7 +3,7 @@
 #include "control/meshd/shutdown_stage.h"
 #include "tests/support/test.h"
 
-static void each_stage_waits_within_its_limit(void **state)
+static void each_stage_waits_within_its_limit(void **)
 {
 	static const struct {
 		enum shutdown_stage stage;
@@ -24,7 +24,6 @@ static void each_stage_waits_within_its_limit(void **state)
 		{ SHUTDOWN_ADDRESSES, { .has_addresses = true, .total_ms = 60000 }, false },
 		{ SHUTDOWN_ADDRESSES, { .containers = 1, .in_service = 1 }, false }, /* only the daemon stops */
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++)
 		if (shutdown_waits(table[i].stage, &table[i].facts) != table[i].waits)
 			fail_msg("row %zu", i);

@@ -13,12 +13,11 @@ static void *create(struct store_tx *tx, enum store_kind k, size_t number)
 	return store_tx_create(tx, k, id);
 }
 
-static void the_flag_of_a_task_becomes_its_replacement(void **state)
+static void the_flag_of_a_task_becomes_its_replacement(void **)
 {
 	static const int expected[] = { MD_REPLACEMENT_RESTART, MD_REPLACEMENT_MOVE, MD_REPLACEMENT_NONE };
 	struct store *s = store_new();
 	struct store_tx *tx = store_tx_new(s, 1);
-	(void)state;
 	for (size_t i = 0; i < 3 * MIGRATE_OBJECTS_MAX; i++) {
 		struct md_task *t = create(tx, STORE_TASK, i);
 		t->spec_version.index = i % 3;
@@ -34,11 +33,10 @@ static void the_flag_of_a_task_becomes_its_replacement(void **state)
 	store_free(s);
 }
 
-static void the_texts_of_a_reboot_become_counts(void **state)
+static void the_texts_of_a_reboot_become_counts(void **)
 {
 	struct store *s = store_new();
 	struct store_tx *tx = store_tx_new(s, 1);
-	(void)state;
 	create(tx, STORE_NODE, 1);
 	struct md_node *n = create(tx, STORE_NODE, 2);
 	n->reboot = XNEW(struct md_reboot);
@@ -58,11 +56,10 @@ static void the_texts_of_a_reboot_become_counts(void **state)
 }
 
 /* Together they exceed an entry of the log, which migrate_all checks. */
-static void large_services_take_several_commands(void **state)
+static void large_services_take_several_commands(void **)
 {
 	CLEAN_FREE char *large = xasprintf("%*s", 100 << 10, "");
 	struct store *s = store_new();
-	(void)state;
 	for (size_t i = 0; i < 50; i++) {
 		struct store_tx *tx = store_tx_new(s, 1);
 		struct md_service *svc = create(tx, STORE_SERVICE, i);

@@ -17,7 +17,7 @@ static char *quoted(const char *text)
 	return out;
 }
 
-static void bodies_are_read_as_in_go(void **state)
+static void bodies_are_read_as_in_go(void **)
 {
 	static const struct {
 		const char *text, *tree; /* tree NULL: refused */
@@ -39,7 +39,6 @@ static void bodies_are_read_as_in_go(void **state)
 		{ "{'HostConfig':[{'ReadonlyRootfs':true}]}", NULL },
 		{ "{'User':'a'", NULL },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		CLEAN_FREE char *text = quoted(cases[i].text), *want = cases[i].tree ? quoted(cases[i].tree) : NULL;
 		JSON_CLEAN tree = NULL;
@@ -50,7 +49,7 @@ static void bodies_are_read_as_in_go(void **state)
 	}
 }
 
-static void an_image_keeps_its_user(void **state)
+static void an_image_keeps_its_user(void **)
 {
 	static const struct {
 		const char *text, *user;
@@ -63,7 +62,6 @@ static void an_image_keeps_its_user(void **state)
 		{ "{'config':{'User':'app','cmd':[1]},'Config':7}", "app", false },
 	};
 	char path[] = "/tmp/mesh-config-XXXXXX";
-	(void)state;
 	close(mkstemp(path));
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		CLEAN_FREE char *text = quoted(cases[i].text);
@@ -81,7 +79,7 @@ static void an_image_keeps_its_user(void **state)
 
 #define DIGEST "'sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef'"
 
-static void documents_may_have_any_spelling(void **state)
+static void documents_may_have_any_spelling(void **)
 {
 	CLEAN_FREE char *manifest =
 				quoted("{'Config':{'Digest':" DIGEST "},'Layers':[{'DIGEST':" DIGEST ",'Size':7}]}"),
@@ -91,7 +89,6 @@ static void documents_may_have_any_spelling(void **state)
 	struct image_parts one = { 0 };
 	struct image_index x = { 0 };
 	struct image_parts_list all = { 0 };
-	(void)state;
 	assert_int_equal(image_manifest_oci(manifest, strlen(manifest), &one, NULL), 0);
 	assert_int_equal(one.sizes[0], 7);
 	assert_int_equal(image_index_read(index, strlen(index), &x, NULL), 0);
@@ -104,7 +101,7 @@ static void documents_may_have_any_spelling(void **state)
 	image_parts_list_clear(&all);
 }
 
-static void credentials_are_for_their_serveraddress(void **state)
+static void credentials_are_for_their_serveraddress(void **)
 {
 	static const struct {
 		const char *address, *registry;
@@ -118,7 +115,6 @@ static void credentials_are_for_their_serveraddress(void **state)
 		{ "https://index.docker.io/v1/", "reg:5000", false },
 		{ "index.docker.io.example", "https://index.docker.io/v1/", false },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		CLEAN_FREE char *given =
 			xasprintf("{\"IdentityToken\":\"tok\",\"ServerAddress\":\"%s\"}", cases[i].address);

@@ -3,9 +3,8 @@
 #include "control/model/container/host_config.h"
 #include "tests/support/test.h"
 
-static void stored_text_becomes_fields(void **state)
+static void stored_text_becomes_fields(void **)
 {
-	(void)state;
 	CLEAN_FREE char *text = md_host_config_with_cpu(
 		"{\"NetworkMode\":\"blue\",\"ConsoleSize\":[24,80],\"Binds\":[\"/a:/b:ro\"],\"CpuQuota\":1000,"
 		"\"Mounts\":[{\"Target\":\"/m\"}],\"Tmpfs\":{\"/t\":\"exec\"},\"MemorySwappiness\":0,"
@@ -22,9 +21,8 @@ static void stored_text_becomes_fields(void **state)
 }
 
 /* Earlier releases stored members without checking their types. */
-static void unchecked_members_spoil_no_others(void **state)
+static void unchecked_members_spoil_no_others(void **)
 {
-	(void)state;
 	CLEAN_HOST_CONFIG struct md_host_config h = md_host_config_parse(
 		"{\"ConsoleSize\":[24,70000],\"Mounts\":[7],\"NetworkMode\":1,\"CpuQuota\":\"x\",\"CpuPeriod\":2000}");
 	assert_true(!h.rows && !h.cols && !h.mount_targets.n && !h.network_mode && !h.cpu_quota);

@@ -34,9 +34,8 @@ static void expect(const char *label, const char *value, const char *want)
 		fail_msg("%s=%s\nwant %s\ngot  %s", label, value, want, got);
 }
 
-static void names_are_folded(void **state)
+static void names_are_folded(void **)
 {
-	(void)state;
 	expect(MD_LABEL_ALLOW_TO, "dns:api.pay.example:443", "host api.pay.example 443");
 	expect(MD_LABEL_ALLOW_TO, "dns:API.Pay.Example.", "host api.pay.example 0");
 	expect(MD_LABEL_ALLOW_TO, "dns:*.s3.example.:443,db", "host *.s3.example 443");
@@ -44,9 +43,8 @@ static void names_are_folded(void **state)
 	expect(MD_LABEL_ALLOW_TO, "dns:intranet:80", "host intranet 80");
 }
 
-static void a_service_may_be_called_dns(void **state)
+static void a_service_may_be_called_dns(void **)
 {
-	(void)state;
 	expect(MD_LABEL_ALLOW_TO, "dns", "service dns 0");
 	expect(MD_LABEL_ALLOW_TO, "dns:53", "service dns 53");
 	expect(MD_LABEL_ALLOW_TO, "dns:53,db dns:853", "service dns 53");
@@ -55,7 +53,7 @@ static void a_service_may_be_called_dns(void **state)
 	expect(MD_LABEL_ALLOW_FROM, "dns:53", "service dns 53");
 }
 
-static void mistakes_are_named(void **state)
+static void mistakes_are_named(void **)
 {
 	static const char *const rows[][2] = {
 		{ "dns:*", "label mesh.allow.to: 'dns:*': write 'outside' for all hosts" },
@@ -85,17 +83,15 @@ static void mistakes_are_named(void **state)
 		{ "*.s3.example", "write dns:*.s3.example" },
 		{ "192.0.2.300", "is no range of addresses and no host name" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
 		expect(MD_LABEL_ALLOW_TO, rows[i][0], rows[i][1]);
 	expect(MD_LABEL_ALLOW_FROM, "dns:api.example", "Names outside the cluster cannot be given for callers");
 	expect(MD_LABEL_ALLOW_FROM, "DNS:api.example", "Names outside the cluster cannot be given for callers");
 }
 
-static void names_are_bounded(void **state)
+static void names_are_bounded(void **)
 {
 	CLEAN_BUF struct buf many = { 0 }, name = { 0 };
-	(void)state;
 
 	for (int i = 0; i < 64; i++)
 		buf_printf(&many, "dns:h%d.example,", i);

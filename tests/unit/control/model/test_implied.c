@@ -43,9 +43,8 @@ static void assert_spec(struct md_service_spec *s, const char *text)
 	sch_free(&md_service_spec_schema, s);
 }
 
-static void answers_name_what_is_implied(void **state)
+static void answers_name_what_is_implied(void **)
 {
-	(void)state;
 	static const char *const rows[][2] = { { terse, named }, { named, named }, { other, other }, { bare, bare } };
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct md_service_spec *s = spec_of(rows[i][0]);
@@ -54,9 +53,8 @@ static void answers_name_what_is_implied(void **state)
 	}
 }
 
-static void an_order_that_was_stored_empty_reads_as_before(void **state)
+static void an_order_that_was_stored_empty_reads_as_before(void **)
 {
-	(void)state;
 	struct md_service_spec *spec = spec_of(terse);
 	struct md_service s = { .spec = *spec };
 	md_service_spell_out(&s);
@@ -66,9 +64,8 @@ static void an_order_that_was_stored_empty_reads_as_before(void **state)
 	sch_free(&md_service_spec_schema, spec);
 }
 
-static void another_spelling_is_no_change(void **state)
+static void another_spelling_is_no_change(void **)
 {
-	(void)state;
 	static const struct {
 		const char *stored, *given, *want;
 	} rows[] = { { terse, named, terse }, { named, terse, named }, { terse, other, other }, { named, other, other },
@@ -81,9 +78,8 @@ static void another_spelling_is_no_change(void **state)
 	}
 }
 
-static void a_missing_endpoint_spec_means_vip(void **state)
+static void a_missing_endpoint_spec_means_vip(void **)
 {
-	(void)state;
 	const char *const texts[] = {
 		bare, "{'TaskTemplate':{'ContainerSpec':{'Image':'a'}},'EndpointSpec':{'Mode':'vip'}}"
 	};

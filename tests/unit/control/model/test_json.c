@@ -14,10 +14,9 @@ static void bad(const struct schema *s, const char *text, const char *want)
 	sch_free(s, o);
 }
 
-static void errors_name_the_path(void **state)
+static void errors_name_the_path(void **)
 {
 	const struct schema *s = &md_service_schema, *sp = &md_service_spec_schema;
-	(void)state;
 	bad(s, "{\"Spec\":{\"TaskTemplate\":{\"Resources\":{\"Limits\":{\"NanoCPUs\":\"1\"}}}}}",
 	    "Spec.TaskTemplate.Resources.Limits.NanoCPUs: expected a number, got a string");
 	bad(sp, "{\"TaskTemplate\":{\"Networks\":[{\"Target\":\"a\"},{\"Target\":5}]}}",
@@ -39,14 +38,13 @@ static void errors_name_the_path(void **state)
 	bad(sp, "", "invalid JSON");
 }
 
-static void unknown_is_collected(void **state)
+static void unknown_is_collected(void **)
 {
 	static const char text[] =
 		"{\"Name\":\"w\",\"Nix\":1,\"Empty\":{},\"Zero\":0,\"Null\":null,"
 		"\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"i\",\"Mounts\":[{\"Typ\":\"x\"}]}}}";
 	struct md_service_spec s = { 0 };
 	struct str_list unknown = { 0 };
-	(void)state;
 	assert_int_equal(md_json_decode(&md_service_spec_schema, &s, text, sizeof(text) - 1, &unknown, NULL), 0);
 	assert_int_equal(unknown.n, 2);
 	assert_string_equal(unknown.v[0], "Nix");
@@ -55,11 +53,10 @@ static void unknown_is_collected(void **state)
 	sch_clear(&md_service_spec_schema, &s);
 }
 
-static void keys_match_as_in_go(void **state)
+static void keys_match_as_in_go(void **)
 {
 	static const char text[] = "{\"name\":\"w\",\"LABELS\":{\"b\":\"2\",\"a\":\"1\"},\"tasktemplate\":null}";
 	struct md_service_spec s = { 0 };
-	(void)state;
 	assert_int_equal(md_json_decode(&md_service_spec_schema, &s, text, sizeof(text) - 1, NULL, NULL), 0);
 	assert_string_equal(s.name, "w");
 	assert_string_equal(smap_get(&s.labels, "a"), "1");
@@ -67,14 +64,13 @@ static void keys_match_as_in_go(void **state)
 	sch_clear(&md_service_spec_schema, &s);
 }
 
-static void read_only_and_secret(void **state)
+static void read_only_and_secret(void **)
 {
 	static const char text[] =
 		"{\"ID\":\"x\",\"Version\":{\"Index\":7},\"Spec\":{\"Name\":\"s\",\"Data\":\"czNj\"}}";
 	struct md_secret s = { 0 };
 	struct str_list unknown = { 0 };
 	struct jw w = { 0 };
-	(void)state;
 	assert_int_equal(md_json_decode(&md_secret_schema, &s, text, sizeof(text) - 1, &unknown, NULL), 0);
 	assert_int_equal(unknown.n, 0); /* known, but clients cannot set it */
 	assert_string_equal(s.meta.id, "");
@@ -88,7 +84,7 @@ static void read_only_and_secret(void **state)
 	buf_fini(&w.b);
 }
 
-static void optional_is_not_zero(void **state)
+static void optional_is_not_zero(void **)
 {
 	static const char text[] = "{\"Replicated\":{\"Replicas\":0}}";
 	static const char spec[] = "{\"Name\":\"\",\"Labels\":{},\"TaskTemplate\":{\"ForceUpdate\":0},"
@@ -96,7 +92,6 @@ static void optional_is_not_zero(void **state)
 	struct md_service_spec s = { 0 };
 	struct jw w = { 0 };
 	json_t *j;
-	(void)state;
 	assert_int_equal(md_json_parse(text, sizeof(text) - 1, &j, NULL), 0);
 	json_t *root = json_pack("{s:o}", "Mode", j);
 	assert_int_equal(md_json_read(&md_service_spec_schema, &s, root, "", NULL, NULL), 0);
@@ -108,10 +103,9 @@ static void optional_is_not_zero(void **state)
 	buf_fini(&w.b);
 }
 
-static void text_is_escaped_and_mended(void **state)
+static void text_is_escaped_and_mended(void **)
 {
 	struct jw w = { 0 };
-	(void)state;
 	jw_str(&w, "a\"b\\c\n\t\x01<&>\xc3\xa4\xff\xc0\xaf\xed\xa0\x80\xf0\x9f\x98\x80");
 	assert_string_equal(buf_str(&w.b), "\"a\\\"b\\\\c\\n\\t\\u0001<&>\xc3\xa4"
 	                                   "\xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd"
@@ -119,10 +113,9 @@ static void text_is_escaped_and_mended(void **state)
 	buf_fini(&w.b);
 }
 
-static void numbers(void **state)
+static void numbers(void **)
 {
 	struct jw w = { 0 };
-	(void)state;
 	jw_open(&w, '[');
 	jw_f64(&w, 0);
 	jw_f64(&w, 0.3);

@@ -26,7 +26,7 @@ static struct md_driver *driver(const char *text)
 	return &d;
 }
 
-static void addresses(void **state)
+static void addresses(void **)
 {
 	static const struct {
 		const char *driver, *host;
@@ -45,7 +45,6 @@ static void addresses(void **state)
 		{ "fluentd;fluentd-address=tls://f", "f", MD_LOG_TLS, 24224 },
 		{ "fluentd;fluentd-address=unix:///run/f.sock", "/run/f.sock", MD_LOG_UNIX, 24224 },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct md_log_receiver r;
 		assert_int_equal(md_log_receiver_parse(driver(rows[i].driver), &r, NULL), 0);
@@ -55,11 +54,10 @@ static void addresses(void **state)
 	}
 }
 
-static void values(void **state)
+static void values(void **)
 {
 	struct md_log_receiver r;
 	int files;
-	(void)state;
 	assert_int_equal(
 		md_log_receiver_parse(driver("syslog;syslog-facility=local3;syslog-tls-skip-verify=false"), &r, NULL),
 		0);
@@ -77,7 +75,7 @@ static void values(void **state)
 	assert_false(md_log_option_ignored(driver("syslog;cache-disabled=false"), "cache-disabled"));
 }
 
-static void faults(void **state)
+static void faults(void **)
 {
 	static const char *const rows[][2] = {
 		{ "", NULL },
@@ -109,7 +107,6 @@ static void faults(void **state)
 		{ "fluentd;fluentd-retry-wait=5", "no duration" },
 		{ "fluentd;fluentd-async=yes", "neither true nor false" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct str_list found = { 0 };
 		md_log_faults(driver(rows[i][0]), &found);
@@ -121,7 +118,7 @@ static void faults(void **state)
 	assert_int_equal(md_log_usable(driver("json-file;tag={{"), NULL), 0);
 }
 
-static void tags(void **state)
+static void tags(void **)
 {
 	static const char *const rows[][2] = {
 		{ "syslog", "0123456789ab" },
@@ -141,7 +138,6 @@ static void tags(void **state)
 		                         .image_id = "sha256:fedcba9876543210",
 		                         .labels = &labels,
 		                         .env = &env };
-	(void)state;
 	smap_set(&labels, "com.x.team", "shop");
 	smap_set(&labels, "commerce", "no");
 	strs_add(&env, "LEVEL=a=b");

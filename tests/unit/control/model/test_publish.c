@@ -5,9 +5,8 @@
 #include "dataplane/state/state.h"
 #include "tests/support/test.h"
 
-static void labels_give_each_port_its_addresses(void **state)
+static void labels_give_each_port_its_addresses(void **)
 {
-	(void)state;
 	static const char each[] = "127.0.0.1:80:8000, [0::1]:80:8000/tcp,10.0.0.1:80:8000/udp,0.0.0.0::9000";
 	static const struct {
 		const char *label, *value;
@@ -39,9 +38,8 @@ static void labels_give_each_port_its_addresses(void **state)
 }
 
 /* A part that names no port would leave that port open on all addresses. */
-static void bad_parts_are_refused(void **state)
+static void bad_parts_are_refused(void **)
 {
-	(void)state;
 	static const char *const bad[] = { "",
 		                           "127.0.0.1",
 		                           "127.0.0.1:80",
@@ -59,9 +57,8 @@ static void bad_parts_are_refused(void **state)
 		assert_int_equal(md_bound_ports_check(bad[i], NULL), MESH_E_INVALID);
 }
 
-static void addresses_meet(void **state)
+static void addresses_meet(void **)
 {
-	(void)state;
 	static const struct {
 		const char *a, *b;
 		bool meet;

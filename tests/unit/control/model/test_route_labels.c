@@ -42,7 +42,7 @@ static const char *parsed(const char *text)
 	return (const char *)b.data;
 }
 
-static void names_and_paths_get_one_spelling(void **state)
+static void names_and_paths_get_one_spelling(void **)
 {
 	static const char *const rows[][2] = {
 		{ "mesh.http.host=shop.test", "shop.test /  0 http on auto" },
@@ -59,12 +59,11 @@ static void names_and_paths_get_one_spelling(void **state)
 		{ HOST "mesh.http.tls=passthrough", "shop.test /  0 http passthrough auto" },
 		{ "mesh.http.port=auto", "   0 http on auto" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
 		assert_string_equal(parsed(rows[i][0]), rows[i][1]);
 }
 
-static void mistakes_are_told_with_what_to_do(void **state)
+static void mistakes_are_told_with_what_to_do(void **)
 {
 	static const char *const rows[][2] = {
 		{ "mesh.http.host= ,", "label mesh.http.host: empty: remove it instead" },
@@ -110,13 +109,12 @@ static void mistakes_are_told_with_what_to_do(void **state)
 		{ "mesh.https.host=shop.test", "unknown; labels that begin with mesh. are mesh.strategy, " },
 		{ "mesh.https.host=shop.test", " mesh.http*" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
 		if (!strstr(parsed(rows[i][0]), rows[i][1]))
 			fail_msg("%s: %s", rows[i][0], parsed(rows[i][0]));
 }
 
-static void wrong_options_are_refused(void **state)
+static void wrong_options_are_refused(void **)
 {
 	static const char *const rows[][2] = {
 		{ "auth.basci=x", "unknown; similar labels are mesh.http.auth.client, " },
@@ -165,7 +163,6 @@ static void wrong_options_are_refused(void **state)
 		{ "match.path=[a", "ends too early" },
 		{ "match.path=^(/[\\w-.[:alpha:]]+)*/{id}$", "shop.test /  0 http on auto" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		CLEAN_FREE char *labels = xasprintf(HOST MD_LABEL_HTTP "%s", rows[i][0]);
 		if (!strstr(parsed(labels), rows[i][1]))
@@ -175,9 +172,8 @@ static void wrong_options_are_refused(void **state)
 		strstr(parsed("mesh.http.port=80;mesh.http.auth.basic=s"), "means nothing without mesh.http.host"));
 }
 
-static void a_wildcard_stands_for_one_part(void **state)
+static void a_wildcard_stands_for_one_part(void **)
 {
-	(void)state;
 	assert_true(door_host_matches("shop.test", "shop.test"));
 	assert_true(door_host_matches("*.shop.test", "a.shop.test"));
 	assert_false(door_host_matches("*.shop.test", "shop.test"));

@@ -4,9 +4,8 @@
 #include "control/model/labels/labels.h"
 #include "tests/support/test.h"
 
-static void rules_come_in_the_order_in_which_they_decide(void **state)
+static void rules_come_in_the_order_in_which_they_decide(void **)
 {
-	(void)state;
 	struct str_map labels = { 0 };
 	struct md_labels t;
 	struct buf text = { 0 };
@@ -41,9 +40,8 @@ static void refused(const char *label, const char *value, const char *words)
 	smap_clear(&labels);
 }
 
-static void bad_parts_are_refused(void **state)
+static void bad_parts_are_refused(void **)
 {
-	(void)state;
 	static const char *const ranges[] = { "10.0.0.0/8",    "=10.0.0.0/8", "a=",
 		                              "a=10.0.0.0/33", "a=office",    "a=::ffff:10.0.0.0/104" };
 	static const char *const headers[] = { "a",       "a=",       "a=:1",     "a=X:",   "a=X=1",    "a=X:\"1\"",

@@ -43,7 +43,7 @@ static struct md_service *service_of(const struct row *r)
 	return s;
 }
 
-static void ties(void **state)
+static void ties(void **)
 {
 	static const struct row rows[] = {
 		{ "rows", NULL, NULL, REPLICAS, 1, false, "rows", MD_AFFINITY_REQUIRED, true },
@@ -66,7 +66,6 @@ static void ties(void **state)
 		{ "tmp-{{.Task.ID}}", NULL, NULL, REPLICAS, 1, false, NULL, MD_AFFINITY_NONE, false },
 		{ "of-{{.Node.Hostname}}", NULL, NULL, REPLICAS, 1, false, NULL, MD_AFFINITY_NONE, true },
 	};
-	(void)state;
 	for (const struct row *r = rows; r < rows + ARRAY_SIZE(rows); r++) {
 		struct md_service *s = service_of(r);
 		struct md_volume_uses u;
@@ -82,12 +81,11 @@ static void ties(void **state)
 	}
 }
 
-static void the_current_copy(void **state)
+static void the_current_copy(void **)
 {
 	char name[] = "db", *db[] = { name };
 	struct md_volume_copy c[3] = { { .empty = true }, { .role = COPY_GIVEN_UP }, { .empty = true } };
 	const struct md_volume v = { .copies = { c, 3 } };
-	(void)state;
 	assert_null(md_volume_current(&v));
 	c[2].empty = false;
 	assert_ptr_equal(md_volume_current(&v), &c[2]);

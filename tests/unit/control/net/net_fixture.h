@@ -73,9 +73,8 @@ static inline struct net_identity *node_of(struct cluster *c, bool manager)
 	return identity_of(c, &what);
 }
 
-static inline void on_deadline(uv_timer_t *t)
+static inline void on_deadline(uv_timer_t *)
 {
-	(void)t;
 	print_error("the condition did not come true within 60 s\n");
 	abort();
 }

@@ -11,17 +11,15 @@
 
 static struct cluster blue, red;
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	cluster_make(&blue, 1);
 	cluster_make(&red, 2);
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	cluster_fini(&blue);
 	cluster_fini(&red);
 	return 0;
@@ -46,9 +44,8 @@ static int check(struct cluster *root, const struct bytes *cert, const char *clu
 	return rc;
 }
 
-static void test_root(void **state)
+static void test_root(void **)
 {
-	(void)state;
 	struct x509_info info;
 	assert_int_equal(x509_parse(blue.cert.p, blue.cert.n, &info, NULL), 0);
 	assert_string_equal(info.cn, "swarm-ca");
@@ -63,9 +60,8 @@ static void test_root(void **state)
 	free(pem);
 }
 
-static void test_tls_info(void **state)
+static void test_tls_info(void **)
 {
-	(void)state;
 	struct bytes subject = { 0 }, key = { 0 };
 	assert_int_equal(ca_tls_info(&blue.cert, &subject, &key), 0);
 	assert_int_equal(subject.p[0], 0x30);
@@ -78,9 +74,8 @@ static void test_tls_info(void **state)
 	assert_int_equal(ca_tls_info(&junk, &subject, &key), MESH_E_CORRUPT);
 }
 
-static void test_node_certificate(void **state)
+static void test_node_certificate(void **)
 {
-	(void)state;
 	struct bytes key = { 0 }, cert = { 0 };
 	struct net_peer peer = { 0 };
 	struct mesh_err err = { 0 };
@@ -96,9 +91,8 @@ static void test_node_certificate(void **state)
 	free(cert.p);
 }
 
-static void test_refusals(void **state)
+static void test_refusals(void **)
 {
-	(void)state;
 	int64_t now = clock_wall_ns();
 	struct ca_issue good = issue_for(&blue, false), old = good, early = good, mixed = good;
 	old.not_before = now - 2 * HOUR;
@@ -141,9 +135,8 @@ static void test_refusals(void **state)
 }
 
 /* Certificates that are expired, signed by another root, or the root itself are refused. */
-static void test_forged(void **state)
+static void test_forged(void **)
 {
-	(void)state;
 	struct ca_issue what = issue_for(&blue, true);
 	what.not_before -= 10 * HOUR;
 	what.not_after -= 5 * HOUR;
@@ -163,9 +156,8 @@ static void test_forged(void **state)
 	free(cert.p);
 }
 
-static void test_every_flipped_bit(void **state)
+static void test_every_flipped_bit(void **)
 {
-	(void)state;
 	struct ca_issue what = issue_for(&blue, true);
 	struct bytes key = { 0 }, cert = { 0 };
 	struct x509_trust *t;
@@ -184,9 +176,8 @@ static void test_every_flipped_bit(void **state)
 	free(cert.p);
 }
 
-static void test_csr_proves_possession(void **state)
+static void test_csr_proves_possession(void **)
 {
-	(void)state;
 	struct bytes key = { 0 }, csr = { 0 }, cert = { 0 };
 	struct mesh_err err = { 0 };
 	struct ca_issue what = issue_for(&blue, false);
@@ -208,9 +199,8 @@ static void test_csr_proves_possession(void **state)
 	free(cert.p);
 }
 
-static void test_token(void **state)
+static void test_token(void **)
 {
-	(void)state;
 	char a[128], b[128], other[128];
 	struct mesh_err err;
 	ca_token_make(&blue.cert, &blue.rng, a);
@@ -234,9 +224,8 @@ static void test_token(void **state)
 	free(both.p);
 }
 
-static void test_token_forms(void **state)
+static void test_token_forms(void **)
 {
-	(void)state;
 	char good[128], bad[160];
 	struct mesh_err err;
 	ca_token_make(&blue.cert, &blue.rng, good);
@@ -275,9 +264,8 @@ static void test_token_forms(void **state)
 	assert_int_equal(ca_token_check_form(NULL, &err), MESH_E_INVALID);
 }
 
-static void test_identity(void **state)
+static void test_identity(void **)
 {
-	(void)state;
 	struct bytes key = { 0 }, cert = { 0 }, key2 = { 0 }, cert2 = { 0 };
 	struct net_identity *id = NULL;
 	struct mesh_err err;
@@ -313,9 +301,8 @@ static void remove_dir(const char *dir)
 	rmdir(dir);
 }
 
-static void test_disk(void **state)
+static void test_disk(void **)
 {
-	(void)state;
 	char dir[] = "/tmp/mesh-test-ca-XXXXXX";
 	struct mesh_err err = { 0 };
 	struct stat st;
@@ -348,9 +335,8 @@ static void test_disk(void **state)
 	net_identity_free(id);
 }
 
-static void test_two_roots(void **state)
+static void test_two_roots(void **)
 {
-	(void)state;
 	struct bytes both = { xcalloc(1, blue.cert.n + red.cert.n), blue.cert.n + red.cert.n };
 	struct bytes key = { 0 }, old = { 0 }, fresh = { 0 }, csr = { 0 };
 	struct x509_trust *t;
@@ -389,9 +375,8 @@ static int run_quiet(const char *const argv[])
 	return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
-static void test_openssl_agrees(void **state)
+static void test_openssl_agrees(void **)
 {
-	(void)state;
 	const char *version[] = { "openssl", "version", NULL };
 	if (run_quiet(version)) {
 		print_message("openssl is not installed\n");
@@ -422,9 +407,8 @@ static void test_openssl_agrees(void **state)
 	assert_int_equal(r[3], 0);
 }
 
-static void a_certificate_is_renewed_at_half_its_life(void **state)
+static void a_certificate_is_renewed_at_half_its_life(void **)
 {
-	(void)state;
 	const int64_t day = 24 * 3600 * NS_PER_SEC, issued = 1000 * day;
 	assert_int_equal(ca_renew_at(issued - CA_EARLY_NS, issued + 90 * day), issued + 45 * day);
 	assert_int_equal(ca_renew_at(issued - CA_EARLY_NS, issued + 8 * NS_PER_SEC), issued + 4 * NS_PER_SEC);

@@ -82,10 +82,9 @@ static const struct {
 	{ PLAIN_WITH_ONLY_AES, FAST, "AES" },
 };
 
-static void aes_is_chosen_only_if_it_is_fast_at_both_ends(void **state)
+static void aes_is_chosen_only_if_it_is_fast_at_both_ends(void **)
 {
 	static const size_t sizes[] = { 1, 15, 16, 95, 96, 1000, 16384, LARGE_BYTES };
-	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(pairs); i++) {
 		struct tls client, server;
@@ -101,10 +100,9 @@ static void aes_is_chosen_only_if_it_is_fast_at_both_ends(void **state)
 }
 
 /* The bytes are one of the header, the first of the text, and the last of the tag. */
-static void a_changed_record_is_refused(void **state)
+static void a_changed_record_is_refused(void **)
 {
 	static const size_t changed[] = { 2, 5, 26 };
-	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(changed); i++) {
 		struct tls client, server;
@@ -121,10 +119,8 @@ static void a_changed_record_is_refused(void **state)
 	}
 }
 
-static void keys_change_before_their_limit(void **state)
+static void keys_change_before_their_limit(void **)
 {
-	(void)state;
-
 	for (size_t i = 0; i < ARRAY_SIZE(pairs); i++) {
 		struct tls client, server;
 		connect_ends(&client, pairs[i].client, &server, pairs[i].server);

@@ -12,9 +12,8 @@ static void feed(struct frame_rd *r, const uint8_t *p, size_t n)
 	frame_rd_commit(r, n);
 }
 
-static void test_layout(void **state)
+static void test_layout(void **)
 {
-	(void)state;
 	struct buf b = { 0 };
 	frame_put(&b, 0x0102, 0x03040506, "ab", 2);
 	const uint8_t want[] = { 2, 0, 0, 0, 2, 1, 0, 0, 6, 5, 4, 3, 'a', 'b' };
@@ -24,9 +23,8 @@ static void test_layout(void **state)
 }
 
 /* The same frames come out however the bytes are split. */
-static void test_every_split(void **state)
+static void test_every_split(void **)
 {
-	(void)state;
 	struct buf b = { 0 };
 	frame_put(&b, 1, 7, "", 0);
 	frame_put(&b, 2, 8, "hello", 5);
@@ -55,9 +53,8 @@ static void test_every_split(void **state)
 	buf_fini(&b);
 }
 
-static void test_limit(void **state)
+static void test_limit(void **)
 {
-	(void)state;
 	struct frame_rd r;
 	struct frame f;
 	struct mesh_err err = { 0 };
@@ -77,9 +74,8 @@ static void test_limit(void **state)
 }
 
 /* A header alone does not allocate the length it announces; the memory of a large frame is freed again. */
-static void test_memory(void **state)
+static void test_memory(void **)
 {
-	(void)state;
 	struct frame_rd r;
 	struct frame f;
 	struct mesh_err err;
@@ -101,9 +97,8 @@ static void test_memory(void **state)
 	free(body);
 }
 
-static void test_error_body(void **state)
+static void test_error_body(void **)
 {
-	(void)state;
 	struct mesh_err in = { 0 }, out;
 	struct buf b = { 0 };
 	(void)mesh_fail(&in, MESH_E_NOT_FOUND, "no such thing");
@@ -128,9 +123,8 @@ static void test_error_body(void **state)
 	buf_fini(&b);
 }
 
-static void test_addresses(void **state)
+static void test_addresses(void **)
 {
-	(void)state;
 	static const struct {
 		const char *in, *host;
 		int port;
@@ -174,9 +168,8 @@ static void test_addresses(void **state)
 }
 
 /* Urgent frames go first, but never into a frame that has begun. The order within a lane stays. */
-static void test_lanes(void **state)
+static void test_lanes(void **)
 {
-	(void)state;
 	static const size_t steps[] = { 1, 5, 13, 100, 5000 };
 	char big[1000] = { 0 };
 	for (size_t s = 0; s < ARRAY_SIZE(steps); s++) {

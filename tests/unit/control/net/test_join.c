@@ -58,48 +58,39 @@ static void decide(void *arg, const struct ca_join_request *r, struct ca_join_pe
 	answer_yes(p, r, r->token && ca_token_equal(r->token, f.manager_token));
 }
 
-static int check_token(void *arg, const char *token, struct mesh_err *err)
+static int check_token(void *, const char *token, struct mesh_err *err)
 {
-	(void)arg;
 	if (ca_token_equal(token, f.token) || ca_token_equal(token, f.manager_token))
 		return 0;
 	return mesh_fail(err, MESH_E_UNAUTHORIZED, "the join token was rotated; ask a manager for the new one");
 }
 
-static void give_root(void *arg, struct bytes *out)
+static void give_root(void *, struct bytes *out)
 {
-	(void)arg;
 	bytes_set(out, f.blue.cert.p, f.blue.cert.n);
 }
 
 static const struct ca_server_ops server_ops = { .root = give_root, .check_token = check_token, .decide = decide };
 
-static void agent_open(void *arg, struct net_conn *c, const struct net_peer *peer)
+static void agent_open(void *, struct net_conn *c, const struct net_peer *)
 {
-	(void)arg;
-	(void)peer;
 	f.agent = c;
 }
-static void agent_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
+static void agent_frame(void *, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
 {
-	(void)arg;
 	assert_int_equal(type, NET_RENEW_CSR);
 	ca_server_renew_frame(f.ca, c, stream, p, n);
 }
-static void agent_close(void *arg, struct net_conn *c, const struct mesh_err *err)
+static void agent_close(void *, struct net_conn *, const struct mesh_err *)
 {
-	(void)arg;
-	(void)c;
-	(void)err;
 	f.agent = NULL;
 }
 static const struct net_conn_ops agent_ops = { .on_open = agent_open,
 	                                       .on_frame = agent_frame,
 	                                       .on_close = agent_close };
 
-static int on_accept(void *arg, const struct net_peer *peer, const struct net_conn_ops **ops, void **conn_arg)
+static int on_accept(void *, const struct net_peer *peer, const struct net_conn_ops **ops, void **conn_arg)
 {
-	(void)arg;
 	if (peer->anonymous)
 		*ops = ca_server_conn_ops(f.ca, conn_arg);
 	else
@@ -115,9 +106,8 @@ static void start(struct net_identity *id)
 	snprintf(f.addr, sizeof(f.addr), "127.0.0.1:%u", net_listener_port(f.l));
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	memset(&f, 0, sizeof(f));
 	uv_loop_init(&f.loop);
 	cluster_make(&f.blue, 21);
@@ -131,9 +121,8 @@ static int setup(void **state)
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	net_listener_close(f.l, NULL, NULL);
 	ca_server_free(f.ca);
 	int left = loop_finish(&f.loop);
@@ -162,9 +151,8 @@ static void on_joined(void *arg, int code, const struct ca_joined *joined, const
 	assert_int_equal(joined == NULL, code != 0);
 }
 
-static bool answered(void *arg)
+static bool answered(void *)
 {
-	(void)arg;
 	return f.answered;
 }
 
@@ -186,9 +174,8 @@ static void refused(const char *token, int code, const char *text)
 	assert_null(f.joined.identity);
 }
 
-static void test_worker(void **state)
+static void test_worker(void **)
 {
-	(void)state;
 	join(f.token);
 	if (f.code)
 		fail_msg("%s", f.err.msg);
@@ -205,49 +192,43 @@ static void test_worker(void **state)
 	assert_memory_equal(net_identity_root(f.joined.identity)->p, f.blue.cert.p, f.blue.cert.n);
 }
 
-static void test_manager(void **state)
+static void test_manager(void **)
 {
-	(void)state;
 	join(f.manager_token);
 	assert_int_equal(f.code, 0);
 	assert_true(f.joined.manager);
 }
 
-static void test_malformed_token(void **state)
+static void test_malformed_token(void **)
 {
-	(void)state;
 	refused("SWMTKN-1-abc", MESH_E_INVALID, "invalid join token: it is too short");
 	assert_int_equal(f.asked, 0);
 }
 
-static void test_no_token(void **state)
+static void test_no_token(void **)
 {
-	(void)state;
 	refused(NULL, MESH_E_INVALID, "invalid join token: it is empty");
 }
 
 /* A token of another cluster: the manager must not be asked, so that the secret does not leave this node. */
-static void test_token_of_another_cluster(void **state)
+static void test_token_of_another_cluster(void **)
 {
-	(void)state;
 	char token[128];
 	ca_token_make(&f.red.cert, &f.red.rng, token);
 	refused(token, MESH_E_INVALID, "the join token belongs to another cluster");
 	assert_int_equal(f.asked, 0);
 }
 
-static void test_rotated_token(void **state)
+static void test_rotated_token(void **)
 {
-	(void)state;
 	refused(f.rotated, MESH_E_UNAUTHORIZED, "the join token was rotated; ask a manager for the new one");
 	assert_string_equal(f.err.msg, "the join token was rotated; ask a manager for the new one");
 	assert_int_equal(f.asked, 0);
 }
 
 /* A server with the right root certificate, but without a certificate signed by it, does not get the token. */
-static void test_impostor(void **state)
+static void test_impostor(void **)
 {
-	(void)state;
 	struct net_identity *impostor = node_of(&f.red, true);
 	net_listener_close(f.l, NULL, NULL);
 	start(impostor);
@@ -257,9 +238,8 @@ static void test_impostor(void **state)
 }
 
 /* A worker of the cluster cannot act as manager for joining nodes. */
-static void test_worker_impostor(void **state)
+static void test_worker_impostor(void **)
 {
-	(void)state;
 	struct net_identity *impostor = node_of(&f.blue, false);
 	net_listener_close(f.l, NULL, NULL);
 	start(impostor);
@@ -268,9 +248,8 @@ static void test_worker_impostor(void **state)
 	net_identity_free(impostor);
 }
 
-static void test_expired_manager(void **state)
+static void test_expired_manager(void **)
 {
-	(void)state;
 	struct ca_issue what = issue_for(&f.blue, true);
 	what.not_before -= 10 * HOUR;
 	what.not_after -= 5 * HOUR;
@@ -281,30 +260,26 @@ static void test_expired_manager(void **state)
 	net_identity_free(old);
 }
 
-static void test_nobody_there(void **state)
+static void test_nobody_there(void **)
 {
-	(void)state;
 	snprintf(f.addr, sizeof(f.addr), "127.0.0.1:1");
 	refused(f.token, -ECONNREFUSED, "127.0.0.1:1: cannot connect");
 }
 
-static void test_bad_address(void **state)
+static void test_bad_address(void **)
 {
-	(void)state;
 	snprintf(f.addr, sizeof(f.addr), "127.0.0.1:x");
 	refused(f.token, MESH_E_INVALID, "bad port");
 }
 
-static bool has_held(void *arg)
+static bool has_held(void *)
 {
-	(void)arg;
 	return f.held != NULL;
 }
 
 /* The manager's decision may come after the node and the CA have closed. */
-static void test_late_answer(void **state)
+static void test_late_answer(void **)
 {
-	(void)state;
 	struct mesh_err err = { 0 };
 	f.hold = true;
 	ca_join(&f.loop, f.addr, f.token, &(struct ca_found_at){ 0 }, on_joined, &f);
@@ -320,9 +295,8 @@ static void test_late_answer(void **state)
 }
 
 /* A joining node refuses a certificate for another key. */
-static void test_certificate_for_another_key(void **state)
+static void test_certificate_for_another_key(void **)
 {
-	(void)state;
 	struct bytes key = { 0 }, csr = { 0 }, cert = { 0 };
 	struct mesh_err err = { 0 };
 	struct ca_issue what = issue_for(&f.blue, false);
@@ -347,9 +321,8 @@ static void renew(struct net_identity *id)
 	assert_int_equal(f.answers, 1);
 }
 
-static void test_renew(void **state)
+static void test_renew(void **)
 {
-	(void)state;
 	struct net_identity *id = node_of(&f.blue, false);
 	struct bytes old = { 0 };
 	node_id node = net_identity_self(id)->node;
@@ -366,9 +339,8 @@ static void test_renew(void **state)
 	net_identity_free(id);
 }
 
-static void test_renew_for_another_node(void **state)
+static void test_renew_for_another_node(void **)
 {
-	(void)state;
 	struct net_identity *id = node_of(&f.blue, false);
 	node_id node = net_identity_self(id)->node;
 	f.wrong_node = true;
@@ -378,9 +350,8 @@ static void test_renew_for_another_node(void **state)
 	net_identity_free(id);
 }
 
-static void test_renew_expired(void **state)
+static void test_renew_expired(void **)
 {
-	(void)state;
 	struct ca_issue what = issue_for(&f.blue, false);
 	what.not_before -= 10 * HOUR;
 	what.not_after -= 5 * HOUR;
@@ -395,9 +366,8 @@ static void test_renew_expired(void **state)
 
 /* ---- the decoders ------------------------------------------------------------------------------- */
 
-static void test_messages(void **state)
+static void test_messages(void **)
 {
-	(void)state;
 	struct ca_csr_msg in = { .token = f.token, .csr = { (uint8_t *)"csr", 3 }, .advertise_addr = (char *)f.addr },
 			  out;
 	struct buf b = { 0 };

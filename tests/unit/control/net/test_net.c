@@ -59,16 +59,14 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 		net_close(c, NULL);
 }
 
-static void on_drain(void *arg, struct net_conn *c)
+static void on_drain(void *arg, struct net_conn *)
 {
-	(void)c;
 	((struct end *)arg)->drained = true;
 }
 
-static void on_close(void *arg, struct net_conn *c, const struct mesh_err *err)
+static void on_close(void *arg, struct net_conn *, const struct mesh_err *err)
 {
 	struct end *e = arg;
-	(void)c;
 	e->c = NULL;
 	e->closed = true;
 	e->closes++;
@@ -79,10 +77,8 @@ static const struct net_conn_ops ops = {
 	.on_open = on_open, .on_frame = on_frame, .on_drain = on_drain, .on_close = on_close
 };
 
-static int on_accept(void *arg, const struct net_peer *peer, const struct net_conn_ops **o, void **conn_arg)
+static int on_accept(void *, const struct net_peer *, const struct net_conn_ops **o, void **conn_arg)
 {
-	(void)arg;
-	(void)peer;
 	if (!f.accept_as)
 		return MESH_E_FORBIDDEN;
 	*o = &ops;
@@ -90,10 +86,8 @@ static int on_accept(void *arg, const struct net_peer *peer, const struct net_co
 	return 0;
 }
 
-static void on_refused(void *arg, const struct net_peer *peer, const struct mesh_err *err)
+static void on_refused(void *, const struct net_peer *, const struct mesh_err *err)
 {
-	(void)arg;
-	(void)peer;
 	f.refused = true;
 	f.refusal = *err;
 }
@@ -107,9 +101,8 @@ static void start(struct net_identity *server)
 	f.port = net_listener_port(f.l);
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	memset(&f, 0, sizeof(f));
 	uv_loop_init(&f.loop);
 	cluster_make(&f.blue, 11);
@@ -121,21 +114,18 @@ static int setup(void **state)
 	return 0;
 }
 
-static void on_listener_closed(void *arg)
+static void on_listener_closed(void *)
 {
-	(void)arg;
 	f.listener_closed = true;
 }
 
-static bool all_closed(void *arg)
+static bool all_closed(void *)
 {
-	(void)arg;
 	return f.listener_closed && !f.client.c && !f.server.c;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	if (f.client.c)
 		net_close(f.client.c, NULL);
 	if (f.server.c)
@@ -167,9 +157,8 @@ static void wait_for(bool *flag)
 {
 	run_until(&f.loop, is_set, flag);
 }
-static bool both_open(void *arg)
+static bool both_open(void *)
 {
-	(void)arg;
 	return f.client.opened && f.server.opened;
 }
 static void open_both(struct net_identity *id)
@@ -188,9 +177,8 @@ static void contains(const char *text, const char *part)
 		fail_msg("'%s' does not contain '%s'", text, part);
 }
 
-static void test_handshake(void **state)
+static void test_handshake(void **)
 {
-	(void)state;
 	open_both(f.worker);
 	assert_string_equal(f.client.peer.node.s, net_identity_self(f.manager)->node.s);
 	assert_string_equal(f.server.peer.node.s, net_identity_self(f.worker)->node.s);
@@ -207,9 +195,8 @@ static void test_handshake(void **state)
 	contains(f.server.err.msg, "closed the connection");
 }
 
-static void test_frames_both_ways(void **state)
+static void test_frames_both_ways(void **)
 {
-	(void)state;
 	f.server.echo = true;
 	open_both(f.worker);
 	assert_true(net_send(f.client.c, NET_SESSION, 7, "hello", 5));
@@ -230,9 +217,8 @@ static bool got_all(void *arg)
 }
 
 /* 10 MB to a receiver that pauses: the sender has to stop and go on, and no byte is lost or reordered. */
-static void test_back_pressure(void **state)
+static void test_back_pressure(void **)
 {
-	(void)state;
 	size_t total = 0, want = 10 << 20;
 	uint32_t chunk[25000];
 	bool full = false;
@@ -260,9 +246,8 @@ static void test_back_pressure(void **state)
 			assert_int_equal(v[i * ARRAY_SIZE(chunk) + k], (uint32_t)(i * 100000 + k));
 }
 
-static void test_largest_frame(void **state)
+static void test_largest_frame(void **)
 {
-	(void)state;
 	size_t n = NET_FRAME_MAX;
 	uint8_t *p = xcalloc(1, n);
 	p[n - 1] = 42;
@@ -277,9 +262,8 @@ static void test_largest_frame(void **state)
 	assert_int_equal(f.client.err.code, MESH_E_PROTOCOL);
 }
 
-static void test_reason_reaches_the_other_end(void **state)
+static void test_reason_reaches_the_other_end(void **)
 {
-	(void)state;
 	struct mesh_err why = { 0 };
 	(void)mesh_fail(&why, MESH_E_CONFLICT, "this node was removed from the cluster");
 	open_both(f.worker);
@@ -296,9 +280,8 @@ static void test_reason_reaches_the_other_end(void **state)
 	assert_int_equal(f.server.closes, 1);
 }
 
-static void test_close_inside_on_frame(void **state)
+static void test_close_inside_on_frame(void **)
 {
-	(void)state;
 	f.server.close_on_frame = true;
 	open_both(f.worker);
 	(void)net_send(f.client.c, NET_DATA, 1, "a", 1);
@@ -326,18 +309,16 @@ static void refused_client(struct net_identity *id, const char *reason)
 	net_identity_free(id);
 }
 
-static void test_expired(void **state)
+static void test_expired(void **)
 {
-	(void)state;
 	struct ca_issue what = issue_for(&f.blue, false);
 	what.not_before -= 10 * HOUR;
 	what.not_after -= 5 * HOUR;
 	refused_client(identity_of(&f.blue, &what), "certificate expired at 2");
 }
 
-static void test_not_yet_valid(void **state)
+static void test_not_yet_valid(void **)
 {
-	(void)state;
 	struct ca_issue what = issue_for(&f.blue, false);
 	what.not_before += 10 * HOUR;
 	what.not_after += 20 * HOUR;
@@ -345,9 +326,8 @@ static void test_not_yet_valid(void **state)
 }
 
 /* Both sides refuse, and both errors name the other cluster, whichever side is first. */
-static void test_other_cluster(void **state)
+static void test_other_cluster(void **)
 {
-	(void)state;
 	struct net_identity *id = node_of(&f.red, false);
 	dial(id, NULL);
 	wait_for(&f.client.closed);
@@ -359,9 +339,8 @@ static void test_other_cluster(void **state)
 }
 
 /* The client refuses the server, which gets the reason. */
-static void test_expired_server(void **state)
+static void test_expired_server(void **)
 {
-	(void)state;
 	struct ca_issue what = issue_for(&f.blue, true);
 	what.not_before -= 10 * HOUR;
 	what.not_after -= 5 * HOUR;
@@ -378,9 +357,8 @@ static void test_expired_server(void **state)
 	net_identity_free(old);
 }
 
-static void test_unexpected_node(void **state)
+static void test_unexpected_node(void **)
 {
-	(void)state;
 	dial(f.worker, "aaaaaaaaaaaaaaaaaaaaaaaaa");
 	wait_for(&f.client.closed);
 	wait_for(&f.server.closed);
@@ -389,9 +367,8 @@ static void test_unexpected_node(void **state)
 	contains(f.server.err.msg, "was expected");
 }
 
-static void test_expected_manager(void **state)
+static void test_expected_manager(void **)
 {
-	(void)state;
 	dial(f.worker, NET_EXPECT_MANAGER);
 	run_until(&f.loop, both_open, NULL);
 	net_close(f.client.c, NULL);
@@ -407,9 +384,8 @@ static void test_expected_manager(void **state)
 	contains(f.client.err.msg, "is not a manager");
 }
 
-static void test_accept_refuses(void **state)
+static void test_accept_refuses(void **)
 {
-	(void)state;
 	f.accept_as = NULL;
 	dial(f.worker, NULL);
 	wait_for(&f.client.closed);
@@ -419,9 +395,8 @@ static void test_accept_refuses(void **state)
 }
 
 /* A certificate without its key is refused on both sides. */
-static void test_stolen_certificate(void **state)
+static void test_stolen_certificate(void **)
 {
-	(void)state;
 	struct net_identity *thief =
 		net_identity_unchecked(&f.blue.cert, net_identity_cert(f.worker), net_identity_key(f.manager));
 	dial(thief, NULL);
@@ -433,9 +408,8 @@ static void test_stolen_certificate(void **state)
 	net_identity_free(thief);
 }
 
-static void test_stolen_certificate_server(void **state)
+static void test_stolen_certificate_server(void **)
 {
-	(void)state;
 	struct net_identity *thief =
 		net_identity_unchecked(&f.blue.cert, net_identity_cert(f.manager), net_identity_key(f.worker));
 	net_listener_close(f.l, NULL, NULL);
@@ -448,9 +422,8 @@ static void test_stolen_certificate_server(void **state)
 	net_identity_free(thief);
 }
 
-static void test_anonymous_may_only_join(void **state)
+static void test_anonymous_may_only_join(void **)
 {
-	(void)state;
 	struct net_identity *nobody = net_identity_anonymous();
 	open_both(nobody);
 	assert_true(f.server.peer.anonymous);
@@ -467,9 +440,8 @@ static void test_anonymous_may_only_join(void **state)
 	net_identity_free(nobody);
 }
 
-static void test_anonymous_gets_no_memory(void **state)
+static void test_anonymous_gets_no_memory(void **)
 {
-	(void)state;
 	struct net_identity *nobody = net_identity_anonymous();
 	uint8_t *big = xcalloc(1, 1 << 20);
 	open_both(nobody);
@@ -482,9 +454,8 @@ static void test_anonymous_gets_no_memory(void **state)
 	net_identity_free(nobody);
 }
 
-static void test_anonymous_cannot_listen(void **state)
+static void test_anonymous_cannot_listen(void **)
 {
-	(void)state;
 	struct net_identity *nobody = net_identity_anonymous();
 	struct net_listener *l;
 	struct mesh_err err;
@@ -506,12 +477,10 @@ struct raw {
 	bool poll_closed;
 };
 
-static void on_raw_readable(uv_poll_t *poll, int status, int events)
+static void on_raw_readable(uv_poll_t *poll, int, int)
 {
 	uint8_t in[4096];
 	struct raw *r = poll->data;
-	(void)status;
-	(void)events;
 	ssize_t n = recv(r->fd, in, sizeof(in), MSG_DONTWAIT);
 	if (n > 0)
 		buf_put(&r->tls.in, in, (size_t)n);
@@ -584,9 +553,8 @@ static void raw_send(struct raw *r, const void *p, size_t n)
 	raw_flush(r);
 }
 
-static void test_oversize_frame(void **state)
+static void test_oversize_frame(void **)
 {
-	(void)state;
 	struct raw r;
 	struct buf b = { 0 };
 	raw_open(&r, f.worker);
@@ -628,27 +596,23 @@ static void raw_first_frame(uint16_t type, const void *p, size_t n, const char *
 	contains(f.server.err.msg, reason);
 }
 
-static void test_frame_before_hello(void **state)
+static void test_frame_before_hello(void **)
 {
-	(void)state;
 	raw_first_frame(NET_SESSION, "x", 1, "frame of type 32 out of place");
 }
 
-static void test_future_version(void **state)
+static void test_future_version(void **)
 {
-	(void)state;
 	raw_first_frame(NET_HELLO, "\3\0\4\0", 4, "protocol versions 3 to 4, this node speaks 1 to 2");
 }
 
-static void test_malformed_hello(void **state)
+static void test_malformed_hello(void **)
 {
-	(void)state;
 	raw_first_frame(NET_HELLO, "\1", 1, "malformed hello");
 }
 
-static void test_not_tls(void **state)
+static void test_not_tls(void **)
 {
-	(void)state;
 	struct raw r;
 	raw_open(&r, NULL);
 	const char *http = "GET / HTTP/1.1\r\nHost: x\r\n\r\n";
@@ -661,9 +625,8 @@ static void test_not_tls(void **state)
 	assert_false(f.server.closed);
 }
 
-static void test_hang_up_in_handshake(void **state)
+static void test_hang_up_in_handshake(void **)
 {
-	(void)state;
 	struct raw r;
 	raw_open(&r, NULL);
 	raw_close(&r);
@@ -671,16 +634,14 @@ static void test_hang_up_in_handshake(void **state)
 	contains(f.refusal.msg, "hung up during the TLS handshake");
 }
 
-static bool both_timed_out(void *arg)
+static bool both_timed_out(void *)
 {
-	(void)arg;
 	return f.client.closed && f.refused;
 }
 
 /* A peer that sends nothing, in both directions at once: each waits 10 s. */
-static void test_mute(void **state)
+static void test_mute(void **)
 {
-	(void)state;
 	struct raw r;
 	struct sockaddr_in sa = { .sin_family = AF_INET };
 	socklen_t len = sizeof(sa);
@@ -703,9 +664,8 @@ static void test_mute(void **state)
 
 /* ---- the rest ----------------------------------------------------------------------------------- */
 
-static void test_refused_port(void **state)
+static void test_refused_port(void **)
 {
-	(void)state;
 	struct sockaddr_in sa = { .sin_family = AF_INET };
 	socklen_t len = sizeof(sa);
 	inet_pton(AF_INET, "127.0.0.1", &sa.sin_addr);
@@ -721,18 +681,16 @@ static void test_refused_port(void **state)
 	contains(f.client.err.msg, "cannot connect: Connection refused");
 }
 
-static void test_name(void **state)
+static void test_name(void **)
 {
-	(void)state;
 	struct mesh_err err = { 0 };
 	assert_int_equal(net_connect(&f.loop, f.worker, "localhost", f.port, NULL, &ops, &f.client, &f.client.c, &err),
 	                 0);
 	run_until(&f.loop, both_open, NULL);
 }
 
-static void test_unknown_name(void **state)
+static void test_unknown_name(void **)
 {
-	(void)state;
 	struct mesh_err err = { 0 };
 	assert_int_equal(
 		net_connect(&f.loop, f.worker, "no such name", f.port, NULL, &ops, &f.client, &f.client.c, &err), 0);
@@ -741,9 +699,8 @@ static void test_unknown_name(void **state)
 	contains(f.client.err.msg, "no such name:");
 }
 
-static void test_address_in_use(void **state)
+static void test_address_in_use(void **)
 {
-	(void)state;
 	struct net_listener *l;
 	struct mesh_err err;
 	char addr[32];
@@ -755,9 +712,8 @@ static void test_address_in_use(void **state)
 	                 MESH_E_INVALID);
 }
 
-static void test_close_at_every_moment(void **state)
+static void test_close_at_every_moment(void **)
 {
-	(void)state;
 	/* After different numbers of loop turns the connection is resolving, connecting, in the handshake, or open. */
 	for (int turns = 0; turns < 12; turns++) {
 		memset(&f.client, 0, sizeof(f.client));
@@ -773,9 +729,8 @@ static void test_close_at_every_moment(void **state)
 	}
 }
 
-static void test_listener_close_with_handshakes(void **state)
+static void test_listener_close_with_handshakes(void **)
 {
-	(void)state;
 	struct raw r;
 	raw_open(&r, NULL);
 	/* After another complete connection, the listener must have accepted the first one, too. */
@@ -789,9 +744,8 @@ static void test_listener_close_with_handshakes(void **state)
 	start(f.manager);
 }
 
-static void test_ref_outlives_close(void **state)
+static void test_ref_outlives_close(void **)
 {
-	(void)state;
 	open_both(f.worker);
 	struct net_conn *kept = net_ref(f.server.c);
 	net_close(f.client.c, NULL);
@@ -805,9 +759,8 @@ static void test_ref_outlives_close(void **state)
 }
 
 /* New connections use the renewed certificate; open ones continue. */
-static void test_replace_under_way(void **state)
+static void test_replace_under_way(void **)
 {
-	(void)state;
 	struct bytes key = { 0 }, csr = { 0 }, cert = { 0 };
 	struct ca_issue what = issue_for(&f.blue, true);
 	open_both(f.worker);

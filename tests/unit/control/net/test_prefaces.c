@@ -199,10 +199,9 @@ static struct net_identity *identity_with_role(const char *role)
 	return id;
 }
 
-static void only_a_node_s_certificate_is_a_proof(void **state)
+static void only_a_node_s_certificate_is_a_proof(void **)
 {
 	static const char *const roles[] = { "mesh-person", "mesh-dashboard", "mesh-api" };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(roles); i++) {
 		struct net_listener *l = listener();
 		struct net_identity *other = identity_with_role(roles[i]);
@@ -217,17 +216,15 @@ static void only_a_node_s_certificate_is_a_proof(void **state)
 	}
 }
 
-static bool server_has_ended(void *arg)
+static bool server_has_ended(void *)
 {
-	(void)arg;
 	return refused || server.closed;
 }
 
-static void a_client_has_one_key(void **state)
+static void a_client_has_one_key(void **)
 {
 	struct net_listener *l = listener();
 	struct raw r;
-	(void)state;
 	assert_int_equal(raw_call(&r, l, manager), 1);
 	raw_hello(&r);
 	shutdown(r.fd, SHUT_WR);
@@ -239,10 +236,9 @@ static void a_client_has_one_key(void **state)
 	net_listener_close(l, NULL, NULL);
 }
 
-static void a_server_has_one_key(void **state)
+static void a_server_has_one_key(void **)
 {
 	struct raw r;
-	(void)state;
 	raw_serve(&r, worker);
 	shutdown(r.fd, SHUT_WR);
 	run_until(&loop, is_set, &client.closed);
@@ -290,13 +286,12 @@ static int replay(const struct net_listener *l, const struct buf *first)
 }
 
 /* The reasons show that the preface has refused the bytes, and not wolfSSL. */
-static void a_recording_brings_no_other_byte_to_tls(void **state)
+static void a_recording_brings_no_other_byte_to_tls(void **)
 {
 	CLEAN_BUF struct buf first = { 0 };
 	CLEAN_BUF struct buf second = { 0 };
 	CLEAN_BUF struct buf own = { 0 };
 	struct net_listener *l = listener();
-	(void)state;
 	record(l, &first, &second, NULL);
 	buf_printf(&own, "\x17\3\3%c%c%32s", 0, 32, "");
 
@@ -320,13 +315,12 @@ static void a_recording_brings_no_other_byte_to_tls(void **state)
 	net_listener_close(l, NULL, NULL);
 }
 
-static void recordings_keep_nobody_out(void **state)
+static void recordings_keep_nobody_out(void **)
 {
 	CLEAN_BUF struct buf first = { 0 };
 	CLEAN_BUF struct buf second = { 0 };
 	struct net_listener *l = listener();
 	int fds[CROWD];
-	(void)state;
 	record(l, &first, &second, NULL);
 	for (size_t i = 0; i < CROWD; i++)
 		fds[i] = replay(l, &first);
@@ -359,12 +353,11 @@ static void crowd_and_renewal(const struct net_listener *l)
 	net_identity_free(renewed);
 }
 
-static void a_slow_handshake_outlasts_a_crowd_and_a_renewal(void **state)
+static void a_slow_handshake_outlasts_a_crowd_and_a_renewal(void **)
 {
 	CLEAN_BUF struct buf first = { 0 };
 	CLEAN_BUF struct buf second = { 0 };
 	struct net_listener *l = listener();
-	(void)state;
 	record(l, &first, &second, crowd_and_renewal);
 	net_listener_close(l, NULL, NULL);
 }
@@ -378,11 +371,10 @@ static void replay_and_crowd(const struct net_listener *l)
 }
 
 /* The recording is of an earlier connection, and then of the slow one itself. */
-static void a_slow_handshake_outlasts_a_recording_and_a_crowd(void **state)
+static void a_slow_handshake_outlasts_a_recording_and_a_crowd(void **)
 {
 	struct buf first[3] = { 0 };
 	CLEAN_BUF struct buf second = { 0 };
-	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(first); i++) {
 		struct net_listener *l = listener();
@@ -396,13 +388,12 @@ static void a_slow_handshake_outlasts_a_recording_and_a_crowd(void **state)
 }
 
 /* A recording that holds the place gives it up to the node. */
-static void a_recording_that_came_first_is_not_spared(void **state)
+static void a_recording_that_came_first_is_not_spared(void **)
 {
 	CLEAN_BUF struct buf earlier = { 0 };
 	CLEAN_BUF struct buf first = { 0 };
 	CLEAN_BUF struct buf second = { 0 };
 	struct net_listener *l = listener();
-	(void)state;
 	record(l, &earlier, &second, NULL);
 	net_listener_close(l, NULL, NULL);
 
@@ -441,12 +432,11 @@ static void close_next(int listening, const struct linger *how)
 	assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_LINGER, how, sizeof(*how)), 0);
 }
 
-static void a_second_call_gets_through_a_proxy(void **state)
+static void a_second_call_gets_through_a_proxy(void **)
 {
 	struct net_listener *l = listener();
 	uint16_t port;
 	CLEAN_CLOSE int listening = listen_plainly(&port);
-	(void)state;
 	for (int resets = 0; resets < 2; resets++) {
 		CLEAN_BUF struct buf hello = { 0 };
 		call(worker, port);
@@ -467,11 +457,10 @@ static void a_second_call_gets_through_a_proxy(void **state)
 	net_listener_close(l, NULL, NULL);
 }
 
-static void two_closed_connections_name_a_proxy(void **state)
+static void two_closed_connections_name_a_proxy(void **)
 {
 	uint16_t port;
 	CLEAN_CLOSE int listening = listen_plainly(&port);
-	(void)state;
 	call(worker, port);
 	close_next(listening, &(struct linger){ 0 });
 	close_next(listening, &(struct linger){ 0 });

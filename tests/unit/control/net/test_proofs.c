@@ -18,10 +18,9 @@ static void point_of(const struct net_identity *id, uint8_t point[ECDSA_BYTES])
 }
 
 /* Among so many, some have an r or s that begins with a zero, and most have one with its highest bit set. */
-static void signatures_survive_der(void **state)
+static void signatures_survive_der(void **)
 {
 	uint8_t signature[ECDSA_BYTES], back[ECDSA_BYTES], der[ECDSA_DER_MAX];
-	(void)state;
 	for (unsigned i = 0; i < 4096; i++) {
 		for (size_t k = 0; k < ECDSA_BYTES; k++)
 			signature[k] = (uint8_t)mesh_rng_next(&blue.rng);
@@ -30,12 +29,11 @@ static void signatures_survive_der(void **state)
 	}
 }
 
-static void a_proof_gives_the_certificate_back(void **state)
+static void a_proof_gives_the_certificate_back(void **)
 {
 	CLEAN_BUF struct buf b = { 0 };
 	CLEAN_BUF struct buf cert = { 0 };
 	uint8_t none[ECDSA_BYTES] = { 0 }, point[ECDSA_BYTES];
-	(void)state;
 	proof_put(&b, net_identity_cert(worker), none);
 	struct rd r = rd_of(b.data, b.len);
 	struct proof p = proof_get(&r);
@@ -67,12 +65,11 @@ static int unwrap_copy(struct preface p, const struct net_identity *id, const st
 	return rc;
 }
 
-static void no_byte_of_a_preface_can_change(void **state)
+static void no_byte_of_a_preface_can_change(void **)
 {
 	struct preface client = { 0 }, server = { .server = true };
 	CLEAN_BUF struct buf b = wrapped(&client, worker);
 	const size_t cluster_at = PREFACE_HEAD_BYTES + 2 * ECDSA_BYTES;
-	(void)state;
 	assert_int_equal(unwrap_copy(server, manager, &b, b.len), 1);
 	for (size_t i = 0; i < b.len; i++) {
 		assert_int_equal(unwrap_copy(server, manager, &b, i), 0);
@@ -84,12 +81,11 @@ static void no_byte_of_a_preface_can_change(void **state)
 	}
 }
 
-static void a_server_answers_one_client(void **state)
+static void a_server_answers_one_client(void **)
 {
 	struct preface client = { 0 }, other = { 0 }, server = { .server = true };
 	CLEAN_BUF struct buf hello = wrapped(&client, worker);
 	CLEAN_BUF struct buf unanswered = wrapped(&other, worker);
-	(void)state;
 	assert_int_equal(unwrap_copy(client, worker, &hello, hello.len), MESH_E_TLS); /* its own, sent back */
 	assert_int_equal(preface_unwrap(&server, manager, &hello, &err), 1);
 	CLEAN_BUF struct buf answer = wrapped(&server, manager);
@@ -151,10 +147,9 @@ static void forged(int rc)
 	assert_false(ev.has_key || ev.cert.len);
 }
 
-static void a_client_is_only_who_has_signed_this_connection(void **state)
+static void a_client_is_only_who_has_signed_this_connection(void **)
 {
 	uint8_t earlier[ECDSA_DER_MAX];
-	(void)state;
 	for (int users = 0; users < 2; users++) {
 		begin_as_server(users);
 		assert_int_equal(claim(worker, worker, "client", m.given, m.given_n), 0);
@@ -173,18 +168,16 @@ static void a_client_is_only_who_has_signed_this_connection(void **state)
 	}
 }
 
-static void a_certificate_of_another_root_is_refused(void **state)
+static void a_certificate_of_another_root_is_refused(void **)
 {
-	(void)state;
 	begin_as_server(false);
 	assert_int_equal(claim(foreigner, foreigner, "client", m.given, m.given_n), 0);
 	assert_int_equal(ev.err.code, MESH_E_TLS);
 	assert_false(ev.has_key || ev.cert.len);
 }
 
-static void only_a_node_s_client_may_be_nobody(void **state)
+static void only_a_node_s_client_may_be_nobody(void **)
 {
-	(void)state;
 	begin_as_server(false);
 	assert_int_equal(tell(MONITOR_DONE, NULL, 0), 0);
 	assert_false(ev.has_key);
@@ -194,9 +187,8 @@ static void only_a_node_s_client_may_be_nobody(void **state)
 	assert_int_equal(tell(MONITOR_DONE, NULL, 0), MESH_E_PROTOCOL);
 }
 
-static void a_server_is_only_who_has_signed_this_connection(void **state)
+static void a_server_is_only_who_has_signed_this_connection(void **)
 {
-	(void)state;
 	begin(false, false);
 	struct monitor_setup earlier = m.setup;
 	assert_int_equal(claim(worker, worker, "server", m.setup.name, strlen(m.setup.name)), 0);
@@ -206,10 +198,9 @@ static void a_server_is_only_who_has_signed_this_connection(void **state)
 }
 
 /* The process of a client and that of a server work together, to let one node speak as the other. */
-static void no_signature_serves_between_two_signers(void **state)
+static void no_signature_serves_between_two_signers(void **)
 {
 	CLEAN_BUF struct buf both = { 0 };
-	(void)state;
 	begin(false, false);
 	assert_int_equal(tell(MONITOR_SIGN, "without the name", 16), MESH_E_PROTOCOL);
 	buf_puts(&both, m.setup.name);
@@ -230,9 +221,8 @@ static void no_signature_serves_between_two_signers(void **state)
 	forged(claim(worker, worker, "client", both.data, both.len));
 }
 
-static void each_message_comes_once(void **state)
+static void each_message_comes_once(void **)
 {
-	(void)state;
 	begin_as_server(false);
 	assert_int_equal(tell(MONITOR_SIGN, "again", 5), MESH_E_PROTOCOL);
 	begin(true, false);
@@ -241,10 +231,9 @@ static void each_message_comes_once(void **state)
 	assert_int_equal(claim(worker, worker, "client", "", 0), MESH_E_PROTOCOL);
 }
 
-static void the_process_cannot_say_what_a_manager_says(void **state)
+static void the_process_cannot_say_what_a_manager_says(void **)
 {
 	CLEAN_BUF struct buf b = { 0 };
-	(void)state;
 	begin(false, false);
 	net_error_encode(&b, &(struct mesh_err){ MESH_E_FORBIDDEN, "removed\n" });
 	assert_int_equal(tell(MONITOR_ENDED, b.data, b.len), 0);

@@ -22,9 +22,8 @@ static int teardown(void **state)
 	return 0;
 }
 
-static void test_boxes(void **state)
+static void test_boxes(void **)
 {
-	(void)state;
 	struct seal_key *k = seal_key_of(1), *other = seal_key_of(2);
 	struct seal_nonce nonce;
 	uint8_t box[5 + SEAL_BYTES], copy[sizeof(box)], empty[SEAL_BYTES], p[8];
@@ -52,9 +51,8 @@ static void test_boxes(void **state)
 }
 
 /* A sealed box from another implementation (XChaCha20-Poly1305 of the RFCs and the XChaCha draft). */
-static void test_another_implementation(void **state)
+static void test_another_implementation(void **)
 {
-	(void)state;
 	static const uint8_t box[] = { 0x40, 0x41, 0x42, 0x43, 0x44, 0x45, 0x46, 0x47, 0x48, 0x49, 0x4a, 0x4b,
 		                       0x4c, 0x4d, 0x4e, 0x4f, 0x50, 0x51, 0x52, 0x53, 0x54, 0x55, 0x56, 0x57,
 		                       0x16, 0x51, 0xf0, 0x36, 0x29, 0xe4, 0x76, 0x49, 0x47, 0x3f, 0x65, 0xd9,

@@ -39,11 +39,10 @@ static int take(const struct buf *f, size_t step, struct buf *out, struct mesh_e
 	return rc;
 }
 
-static void what_was_written_is_read(void **state)
+static void what_was_written_is_read(void **)
 {
 	static const size_t sizes[] = { 0, 1, SEALED_PIECE_BYTES, SEALED_PIECE_BYTES * 2, CONTENT_BYTES };
 	static const size_t steps[] = { 7, 4096, 1 << 20 };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(sizes); i++)
 		for (size_t k = 0; k < ARRAY_SIZE(steps); k++) {
 			struct buf f = make(seal_key_of(1), sizes[i]), out = { 0 };
@@ -58,10 +57,9 @@ static void what_was_written_is_read(void **state)
 		}
 }
 
-static void a_changed_byte_is_found(void **state)
+static void a_changed_byte_is_found(void **)
 {
 	struct buf f = make(seal_key_of(1), 1000);
-	(void)state;
 	for (size_t i = 0; i < f.len; i++) {
 		struct buf out = { 0 };
 		struct mesh_err err = { 0 };
@@ -75,12 +73,11 @@ static void a_changed_byte_is_found(void **state)
 	buf_fini(&f);
 }
 
-static void a_missing_end_is_found(void **state)
+static void a_missing_end_is_found(void **)
 {
 	struct buf f = make(seal_key_of(1), CONTENT_BYTES);
 	struct mesh_err err = { 0 };
 	size_t whole = f.len;
-	(void)state;
 	for (f.len = SEALED_HEADER_BYTES; f.len < whole; f.len += f.len < 300 ? 1 : 4099) {
 		struct buf out = { 0 };
 		assert_int_equal(take(&f, 4096, &out, &err), MESH_E_CORRUPT);
@@ -97,13 +94,12 @@ static void a_missing_end_is_found(void **state)
 	buf_fini(&f);
 }
 
-static void pieces_have_their_place(void **state)
+static void pieces_have_their_place(void **)
 {
 	struct buf f = make(seal_key_of(1), 4 * SEALED_PIECE_BYTES - 8), out = { 0 };
 	struct mesh_err err = { 0 };
 	size_t one = SEALED_PIECE_BYTES + SEAL_BYTES + 4;
 	uint8_t *a = f.data + SEALED_HEADER_BYTES, *copy = xmemdup(a, one);
-	(void)state;
 	memmove(a, a + one, one); /* the second one in the place of the first */
 	memcpy(a + one, copy, one);
 	assert_int_equal(take(&f, 1 << 20, &out, &err), MESH_E_CORRUPT);
@@ -113,12 +109,11 @@ static void pieces_have_their_place(void **state)
 	buf_fini(&out);
 }
 
-static void the_passphrase_is_needed(void **state)
+static void the_passphrase_is_needed(void **)
 {
 	struct sealed_writer w;
 	struct seal_key *key = NULL;
 	struct mesh_err err = { 0 };
-	(void)state;
 	assert_int_equal(sealed_writer_init(&w, "correct horse", &err), 0);
 	assert_int_equal(sealed_check(w.header, &err), 0);
 	assert_int_equal(sealed_key(w.header, "correct horsf", &key, &err), MESH_E_UNAUTHORIZED);
@@ -128,18 +123,16 @@ static void the_passphrase_is_needed(void **state)
 	sealed_writer_fini(&w);
 }
 
-static int begin(void **state)
+static int begin(void **)
 {
-	(void)state;
 	content = xrealloc(NULL, 4 * SEALED_PIECE_BYTES);
 	for (size_t i = 0; i < 4 * SEALED_PIECE_BYTES; i++)
 		content[i] = (uint8_t)(i * 31 >> 3);
 	return 0;
 }
 
-static int end(void **state)
+static int end(void **)
 {
-	(void)state;
 	free(content);
 	return 0;
 }

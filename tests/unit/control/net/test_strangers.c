@@ -120,11 +120,10 @@ static void a_server_without_a_preface_is_refused(void **)
 
 /* ---- strangers ---- */
 
-static void nodes_need_no_process(void **state)
+static void nodes_need_no_process(void **)
 {
 	struct net_listener *l = listener();
 	pid_t pid;
-	(void)state;
 	wait_for_processes(0);
 	connect_as(worker, net_listener_port(l));
 	assert_int_equal(children(TLS_PROCESS_NAME, &pid), 0);
@@ -133,12 +132,11 @@ static void nodes_need_no_process(void **state)
 }
 
 /* Most say nothing; some begin a handshake and stop. */
-static void a_crowd_keeps_nobody_out(void **state)
+static void a_crowd_keeps_nobody_out(void **)
 {
 	struct net_listener *l = listener();
 	struct net_identity *nobody = net_identity_anonymous();
 	int fds[400];
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(fds); i++) {
 		fds[i] = dial(net_listener_port(l));
 		if (i >= ARRAY_SIZE(fds) - 36)
@@ -158,20 +156,18 @@ static void a_crowd_keeps_nobody_out(void **state)
 	net_identity_free(nobody);
 }
 
-static void on_unexpected_end(void *arg, const struct mesh_err *err)
+static void on_unexpected_end(void *, const struct mesh_err *err)
 {
-	(void)arg;
 	fail_msg("%s", err->msg);
 }
 
-static void clients_beyond_the_limit_wait(void **state)
+static void clients_beyond_the_limit_wait(void **)
 {
 	static const struct tls_process_ops process_ops = { .on_end = on_unexpected_end };
 	const struct tls_process_spec spec = { true, manager, net_identity_cert(manager), net_identity_key(manager),
 		                               &process_ops };
 	struct tls_process *processes[TLS_STRANGERS_MAX + 2];
 	int fds[ARRAY_SIZE(processes)];
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(processes); i++) {
 		int pair[2];
 		assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair), 0);
@@ -207,17 +203,15 @@ static void clients_beyond_the_limit_wait(void **state)
 
 /* ---- lost processes ---- */
 
-static void on_lost(void *arg, const char *name, const char *reason)
+static void on_lost(void *, const char *name, const char *reason)
 {
-	(void)arg;
 	assert_string_equal(reason, "it was ended by signal 9");
 	assert_string_equal(lost, "");
 	snprintf(lost, sizeof(lost), "%s", name);
 }
 
-static bool one_is_lost(void *arg)
+static bool one_is_lost(void *)
 {
-	(void)arg;
 	return lost[0];
 }
 
@@ -236,13 +230,12 @@ static void kill_newest(const char *name)
 	lost[0] = 0;
 }
 
-static void a_process_that_dies_is_reported(void **state)
+static void a_process_that_dies_is_reported(void **)
 {
 	struct net_listener *l = listener();
 	CLEAN_CLOSE int fd = dial(net_listener_port(l));
 	CLEAN_CLOSE int next = dial(net_listener_port(l));
 	char byte;
-	(void)state;
 	assert_int_equal(write(fd, "\x16", 1), 1);
 	wait_for_processes(1);
 	pid_t original = newest(FORK_SERVER_NAME);
@@ -256,17 +249,15 @@ static void a_process_that_dies_is_reported(void **state)
 	net_listener_close(l, NULL, NULL);
 }
 
-static bool server_has_bytes(void *arg)
+static bool server_has_bytes(void *)
 {
-	(void)arg;
 	return server.got;
 }
 
-static void connections_outlive_the_fork_server(void **state)
+static void connections_outlive_the_fork_server(void **)
 {
 	struct net_listener *l = listener();
 	struct net_identity *nobody = net_identity_anonymous();
-	(void)state;
 	for (int i = 0; i < 2; i++) {
 		connect_as(nobody, net_listener_port(l));
 		kill_newest(FORK_SERVER_NAME);
@@ -288,10 +279,9 @@ static void work_for_30_ms(void *done)
 	*(bool *)done = true;
 }
 
-static void a_burst_leaves_the_loop_its_turns(void **state)
+static void a_burst_leaves_the_loop_its_turns(void **)
 {
 	bool done[3] = { 0 };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(done); i++)
 		pace_add(&loop, work_for_30_ms, &done[i]);
 	pace_cancel(&done[1]);

@@ -31,33 +31,29 @@ static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
 	e->open = true;
 }
 
-static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
+static void on_frame(void *arg, struct net_conn *, uint16_t, uint32_t, const uint8_t *, size_t n)
 {
-	(void)c, (void)type, (void)stream, (void)p;
 	((struct end *)arg)->got += n;
 }
 
-static void on_close(void *arg, struct net_conn *c, const struct mesh_err *err)
+static void on_close(void *arg, struct net_conn *, const struct mesh_err *err)
 {
 	struct end *e = arg;
-	(void)c;
 	e->closed = true;
 	e->err = *err;
 }
 
 static const struct net_conn_ops ops = { on_open, on_frame, NULL, on_close };
 
-static int on_accept(void *arg, const struct net_peer *peer, const struct net_conn_ops **o, void **conn_arg)
+static int on_accept(void *, const struct net_peer *, const struct net_conn_ops **o, void **conn_arg)
 {
-	(void)arg, (void)peer;
 	*o = &ops;
 	*conn_arg = &server;
 	return 0;
 }
 
-static void on_refused(void *arg, const struct net_peer *peer, const struct mesh_err *err)
+static void on_refused(void *, const struct net_peer *, const struct mesh_err *err)
 {
-	(void)arg, (void)peer;
 	refusal = *err;
 	refused = true;
 }
@@ -117,9 +113,8 @@ static void call(struct net_identity *id, uint16_t port)
 	assert_int_equal(net_connect(&loop, id, "127.0.0.1", port, NULL, &ops, &client, &client.c, NULL), 0);
 }
 
-static bool is_decided(void *arg)
+static bool is_decided(void *)
 {
-	(void)arg;
 	return client.closed || (client.open && server.open);
 }
 

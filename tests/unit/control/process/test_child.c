@@ -26,9 +26,8 @@ static struct seen {
 	bool done, paused;
 } seen;
 
-static void on_done(void *arg, int code, struct buf *out, struct buf *errout)
+static void on_done(void *, int code, struct buf *out, struct buf *errout)
 {
-	(void)arg;
 	assert_false(seen.done);
 	seen.done = true;
 	seen.code = code;
@@ -59,9 +58,8 @@ static int run(struct child_spec spec)
 }
 #define RUN(...) run((struct child_spec){ __VA_ARGS__ })
 
-static void each_end_has_its_code(void **state)
+static void each_end_has_its_code(void **)
 {
-	(void)state;
 	assert_int_equal(RUN({ SH("cat; echo $HOME; exit 3") }), 3);
 	assert_string_equal(seen.out, "/nonexistent\n");
 	assert_int_equal(RUN({ SH("kill -PIPE $$") }), 128 + SIGPIPE);
@@ -73,16 +71,14 @@ static void each_end_has_its_code(void **state)
 	assert_int_equal(spawn_run(&(struct spawn){ SH("grep 'SigIgn:.0*$' /proc/self/status") }, -1), 0);
 }
 
-static void count_line(void *arg, const char *line)
+static void count_line(void *, const char *line)
 {
-	(void)arg;
 	seen.lines++;
 	seen.bytes += strlen(line);
 }
 
-static void all_lines_come_and_the_tail_is_bounded(void **state)
+static void all_lines_come_and_the_tail_is_bounded(void **)
 {
-	(void)state;
 	assert_int_equal(RUN({ SH("exec >&2; yes 123456789 | head -n 500000; printf '%100000s\\nlast\\n' x") },
 	                     .on_line = count_line),
 	                 0);
@@ -92,9 +88,8 @@ static void all_lines_come_and_the_tail_is_bounded(void **state)
 	assert_string_equal(seen.complaint, "last");
 }
 
-static bool take_and_pause(void *arg, const uint8_t *p, size_t n)
+static bool take_and_pause(void *, const uint8_t *, size_t n)
 {
-	(void)arg, (void)p;
 	assert_false(seen.paused);
 	seen.bytes += n;
 	seen.paused = true;
@@ -109,14 +104,13 @@ static void resume_and_end_input(uv_timer_t *t)
 	uv_close((uv_handle_t *)t, NULL);
 }
 
-static void only_a_child_that_waits_for_others_stalls(void **state)
+static void only_a_child_that_waits_for_others_stalls(void **)
 {
 	const struct child_spec waits_for_us[] = {
 		{ { SH("exec sleep 600") }, .input = true, .stall_ms = 20 },
 		{ { SH("echo; exec sleep 600") }, .input = true, .on_out = take_and_pause, .stall_ms = 20 }
 	};
 	uv_timer_t later;
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(waits_for_us); i++) {
 		start(waits_for_us[i]);
 		while (waits_for_us[i].on_out && !seen.paused)
@@ -129,16 +123,14 @@ static void only_a_child_that_waits_for_others_stalls(void **state)
 	}
 }
 
-static void count_room(void *arg)
+static void count_room(void *)
 {
-	(void)arg;
 	seen.rooms++;
 }
 
-static void a_slow_reader_gets_all_input_back(void **state)
+static void a_slow_reader_gets_all_input_back(void **)
 {
 	static char data[2 << 20];
-	(void)state;
 	start((struct child_spec){ { SH("cat") }, .input = true, .on_out = take_and_pause, .on_room = count_room });
 	assert_false(child_write(seen.child, data, sizeof(data)));
 	assert_true(child_write(seen.child, NULL, 0));
@@ -153,9 +145,8 @@ static void a_slow_reader_gets_all_input_back(void **state)
 	assert_int_equal(seen.rooms, 1);
 }
 
-static bool take(void *arg, const uint8_t *p, size_t n)
+static bool take(void *, const uint8_t *, size_t n)
 {
-	(void)arg, (void)p;
 	seen.bytes += n;
 	return true;
 }
@@ -168,9 +159,8 @@ static bool take_slowly(void *arg, const uint8_t *p, size_t n)
 }
 
 /* A terminal gives 4 KB to each read. In the second round, another process keeps it open. */
-static void the_last_output_of_a_terminal_arrives(void **state)
+static void the_last_output_of_a_terminal_arrives(void **)
 {
-	(void)state;
 	for (int kept = 0; kept < 2; kept++) {
 		int master, slave;
 		siginfo_t how;
@@ -208,19 +198,17 @@ static void the_group_ends_with_its_owner(void **state)
 	assert_int_equal(result(), 0);
 }
 
-static void a_process_that_keeps_the_pipes_does_not_hold_the_end(void **state)
+static void a_process_that_keeps_the_pipes_does_not_hold_the_end(void **)
 {
-	(void)state;
 	assert_int_equal(RUN({ SH("sleep 600 & echo $!") }), 0);
 	assert_true(atoi(seen.out) > 1);
 	assert_int_equal(kill(atoi(seen.out), SIGKILL), 0);
 }
 
-static void a_plain_script_gets_descriptors_that_change_places(void **state)
+static void a_plain_script_gets_descriptors_that_change_places(void **)
 {
 	CLEAN_CLOSE int a = memfd_create("script", MFD_CLOEXEC), b = open("/dev/zero", O_RDONLY | O_CLOEXEC);
 	int fds[SPAWN_FDS_MAX];
-	(void)state;
 	assert_in_range(b, a + 1, SPAWN_FDS_MAX - 1);
 	memset(fds, -1, sizeof(fds));
 	fds[a] = b;

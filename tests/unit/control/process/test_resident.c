@@ -29,15 +29,13 @@ static int stand_in(void)
 static char dir[] = "/tmp/mesh-resident-XXXXXX";
 static unsigned asked;
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	return open_loop("/proc/self/exe") || !mkdtemp(dir);
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	fs_remove_tree(dir);
 	return child() || close_loop();
 }
@@ -76,14 +74,13 @@ static unsigned status_of_answer(int fd)
 	return head.status;
 }
 
-static void forged_pushes_end_the_process(void **state)
+static void forged_pushes_end_the_process(void **)
 {
 	static const char malformed[] = "mesh-webhooks: it sent a malformed question", large[RESIDENT_MESSAGE_MAX + 1];
 	const struct webhook_question small = { 2, "shop" }, huge = { WEBHOOK_BODY_MAX + 1, "shop" };
 	struct webhook_question endless = small;
 	struct api *const none = NULL;
 	struct door_webhooks *w = door_webhooks_open(&loop, dir, &none);
-	(void)state;
 	memset(endless.stack, 'x', sizeof(endless.stack));
 	is_ended_by(dial(DOOR_WEBHOOK_SOCKET), &small, sizeof(small) - 1, malformed);
 	is_ended_by(dial(DOOR_WEBHOOK_SOCKET), &huge, sizeof(huge), malformed);
@@ -103,9 +100,8 @@ static void forged_pushes_end_the_process(void **state)
 	close(fd);
 }
 
-static void metrics(void *arg, struct buf *out)
+static void metrics(void *, struct buf *out)
 {
-	(void)arg;
 	asked++;
 	memset(buf_reserve(out, 8 << 20), '#', 8 << 20); /* more than the channel holds */
 	out->len += 8 << 20;
@@ -123,13 +119,12 @@ static struct resident *start_metrics(void)
 	return resident_start(&loop, &ops, NULL, listen_unix(path, 8));
 }
 
-static void forged_questions_end_the_process(void **state)
+static void forged_questions_end_the_process(void **)
 {
 	static const char unknown[] = "mesh-metrics: it sent an unknown question";
 	static const struct metrics_question all[] = { { 0 }, { METRICS_HEALTH + 1 }, { METRICS_TEXT, 80 } },
 					     two[] = { { METRICS_TEXT }, { METRICS_TEXT } };
 	struct resident *r = start_metrics();
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++)
 		is_ended_by(dial("metrics"), &all[i], sizeof(all[i]), unknown);
 	is_ended_by(dial("metrics"), two, sizeof(two), unknown);
@@ -137,12 +132,11 @@ static void forged_questions_end_the_process(void **state)
 	resident_close(r);
 }
 
-static void an_unread_answer_stops_further_questions(void **state)
+static void an_unread_answer_stops_further_questions(void **)
 {
 	static const struct metrics_question q = { METRICS_TEXT };
 	struct resident *r = start_metrics();
 	int fd = dial("metrics");
-	(void)state;
 	for (int i = 0; i < 5; i++)
 		tell(fd, &q, sizeof(q));
 	assert_int_equal(status_of_answer(fd), 200);
@@ -153,12 +147,11 @@ static void an_unread_answer_stops_further_questions(void **state)
 	close(fd);
 }
 
-static void a_process_that_stands_still_is_replaced(void **state)
+static void a_process_that_stands_still_is_replaced(void **)
 {
 	static const struct metrics_question q = { METRICS_TEXT };
 	struct resident *r = start_metrics();
 	pid_t pid = child();
-	(void)state;
 	assert_true(pid > 0 && !kill(pid, SIGSTOP));
 	int fd = dial("metrics");
 	tell(fd, &q, sizeof(q));
@@ -168,7 +161,7 @@ static void a_process_that_stands_still_is_replaced(void **state)
 	close(fd);
 }
 
-int main(int argc, char **argv)
+int main(int, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(forged_pushes_end_the_process),
@@ -176,6 +169,5 @@ int main(int argc, char **argv)
 		cmocka_unit_test(an_unread_answer_stops_further_questions),
 		cmocka_unit_test(a_process_that_stands_still_is_replaced),
 	};
-	(void)argc;
 	return starts_with(argv[0], "mesh-") ? stand_in() : cmocka_run_group_tests(tests, setup, teardown);
 }

@@ -24,11 +24,10 @@ struct user {
 };
 static struct side manager, node;
 
-static enum mux_sent record(void *arg, const char *to, uint16_t type, uint32_t id, const void *p, size_t n)
+static enum mux_sent record(void *arg, const char *, uint16_t type, uint32_t id, const void *p, size_t n)
 {
 	struct side *s = arg;
 	struct frame f = { type, id };
-	(void)to;
 	buf_put(&f.body, p, n);
 	vec_push(&s->sent, f);
 	return s->answer;
@@ -54,10 +53,9 @@ static void close_other(struct user *u)
 		rpc_end(TAKE(u->closes->stream), 0, NULL);
 }
 
-static bool on_data(void *arg, const uint8_t *p, size_t n)
+static bool on_data(void *arg, const uint8_t *, size_t)
 {
 	struct user *u = arg;
-	(void)p, (void)n;
 	u->frames++;
 	close_other(u);
 	return !u->full;
@@ -97,9 +95,8 @@ static uint32_t open_to(const char *name, struct user *asker, struct user *serve
 
 static struct user reader, writer, other;
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	manager = (struct side){ mux_new(NULL, record, &manager) };
 	node = (struct side){ mux_new(NULL, record, &node) };
 	reader = writer = other = (struct user){ 0 };
@@ -107,9 +104,8 @@ static int setup(void **state)
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	mux_lost(manager.table, NULL);
 	mux_lost(node.table, NULL);
 	deliver(&manager);
@@ -119,9 +115,8 @@ static int teardown(void **state)
 	return 0;
 }
 
-static void a_sender_waits_for_credit(void **state)
+static void a_sender_waits_for_credit(void **)
 {
-	(void)state;
 	assert_true(mux_send(writer.stream, "x", 1, MUX_CREDIT - 1));
 	assert_true(mux_send(writer.stream, "free", 4, 0));
 	assert_false(mux_send(writer.stream, "y", 1, 1));
@@ -140,10 +135,9 @@ static void a_sender_waits_for_credit(void **state)
 	assert_false(mux_send(writer.stream, "y", 1, 1));
 }
 
-static void a_full_reader_gives_no_credit_and_delays_no_other(void **state)
+static void a_full_reader_gives_no_credit_and_delays_no_other(void **)
 {
 	static struct user second;
-	(void)state;
 	open_to("a", &other, &second);
 	reader.full = true;
 	assert_false(mux_send(writer.stream, "x", 1, MUX_CREDIT));
@@ -157,9 +151,8 @@ static void a_full_reader_gives_no_credit_and_delays_no_other(void **state)
 	assert_int_equal(second.rooms, 0);
 }
 
-static void a_sender_waits_for_the_send_queue(void **state)
+static void a_sender_waits_for_the_send_queue(void **)
 {
-	(void)state;
 	manager.answer = MUX_FULL;
 	assert_false(mux_send(reader.stream, "x", 1, MUX_CREDIT / 2));
 	deliver(&manager);
@@ -172,10 +165,9 @@ static void a_sender_waits_for_the_send_queue(void **state)
 	assert_int_equal(reader.rooms, 1);
 }
 
-static void an_end_carries_its_error_once(void **state)
+static void an_end_carries_its_error_once(void **)
 {
 	struct mesh_err err = { 0 };
-	(void)state;
 	rpc_end(writer.stream, mesh_fail(&err, -EIO, "the disk"), &err);
 	assert_true(mux_send(reader.stream, "late", 4, 4));
 	assert_int_equal(deliver(&manager), 0);
@@ -187,9 +179,8 @@ static void an_end_carries_its_error_once(void **state)
 	assert_string_equal(reader.err.msg, err.msg);
 }
 
-static void an_empty_end_is_no_error_and_a_malformed_one_is(void **state)
+static void an_empty_end_is_no_error_and_a_malformed_one_is(void **)
 {
-	(void)state;
 	rpc_end(reader.stream, 0, NULL);
 	assert_int_equal(manager.sent.data[0].body.len, 0);
 	deliver(&manager);
@@ -199,9 +190,8 @@ static void an_empty_end_is_no_error_and_a_malformed_one_is(void **state)
 	assert_int_equal(other.err.code, MESH_E_PROTOCOL);
 }
 
-static void a_node_reaches_and_ends_only_its_own_streams(void **state)
+static void a_node_reaches_and_ends_only_its_own_streams(void **)
 {
-	(void)state;
 	assert_false(mux_frame(manager.table, "a", NET_END, open_to("b", &other, NULL), NULL, 0));
 	mux_lost(manager.table, "a");
 	assert_int_equal(reader.err.code, MESH_E_CLOSED);
@@ -215,9 +205,8 @@ static void a_node_reaches_and_ends_only_its_own_streams(void **state)
 	assert_null(other.stream);
 }
 
-static void callbacks_may_close_streams(void **state)
+static void callbacks_may_close_streams(void **)
 {
-	(void)state;
 	reader.full = true;
 	reader.closes = &reader;
 	assert_true(mux_send(writer.stream, "x", 1, 1));

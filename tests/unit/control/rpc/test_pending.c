@@ -28,25 +28,22 @@ static void on_repeat(struct rpc_request *r)
 
 static const struct rpc_request_ops once = { on_fail }, repeated = { on_fail, on_repeat, 1 };
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	table = (struct rpc_pending){ &loop };
 	a = b = c = (struct job){ 0 };
 	return uv_loop_init(&loop);
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	rpc_pending_fail(&table, &(struct mesh_err){ MESH_E_CLOSED });
 	uv_run(&loop, UV_RUN_NOWAIT);
 	return uv_loop_close(&loop);
 }
 
-static void a_request_ends_once_by_deadline_owner_or_cancel(void **state)
+static void a_request_ends_once_by_deadline_owner_or_cancel(void **)
 {
-	(void)state;
 	rpc_request_start(&table, &a.request, &once, 0);
 	rpc_request_start(&table, &b.request, &once, 0);
 	rpc_request_start(&table, &c.request, &once, RPC_NO_DEADLINE);
@@ -60,17 +57,15 @@ static void a_request_ends_once_by_deadline_owner_or_cancel(void **state)
 	assert_true(c.fails == 1 && c.code == MESH_E_CLOSED);
 }
 
-static void a_request_is_repeated_until_its_deadline(void **state)
+static void a_request_is_repeated_until_its_deadline(void **)
 {
-	(void)state;
 	rpc_request_start(&table, &a.request, &repeated, HOUR_MS);
 	uv_run(&loop, UV_RUN_DEFAULT);
 	assert_true(a.repeats == 3 && a.fails == 1);
 }
 
-static void numbers_wrap_around_those_in_use(void **state)
+static void numbers_wrap_around_those_in_use(void **)
 {
-	(void)state;
 	rpc_request_start(&table, &a.request, &once, HOUR_MS);
 	table.last = UINT32_MAX - 1;
 	rpc_request_start(&table, &b.request, &once, HOUR_MS);
@@ -82,9 +77,8 @@ static void numbers_wrap_around_those_in_use(void **state)
 	assert_null(rpc_pending_get(&table, (UINT64_C(1) << 32) + 1));
 }
 
-static void a_visit_skips_what_it_stops_and_starts(void **state)
+static void a_visit_skips_what_it_stops_and_starts(void **)
 {
-	(void)state;
 	rpc_request_start(&table, &a.request, &once, HOUR_MS);
 	rpc_request_start(&table, &b.request, &once, HOUR_MS);
 	RPC_EACH(&table, struct job, j) {

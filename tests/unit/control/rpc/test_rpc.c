@@ -61,10 +61,9 @@ static const struct rpc_method methods[] = {
 
 /* ---- the two ends ---- */
 
-static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
+static void on_open(void *arg, struct net_conn *c, const struct net_peer *)
 {
 	struct side *s = arg;
-	(void)peer;
 	s->conn = c;
 	s->mux = mux_new(&f.loop, mux_send_conn, c);
 }
@@ -79,33 +78,29 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t id, 
 		(void)mux_frame(f.manager.mux, f.id.s, type, id, p, n);
 }
 
-static void on_close(void *arg, struct net_conn *c, const struct mesh_err *err)
+static void on_close(void *arg, struct net_conn *, const struct mesh_err *)
 {
 	struct side *s = arg;
-	(void)c, (void)err;
 	s->conn = NULL;
 	mux_free(TAKE(s->mux), NULL);
 }
 
 static const struct net_conn_ops conn_ops = { on_open, on_frame, NULL, on_close };
 
-static int on_accept(void *arg, const struct net_peer *peer, const struct net_conn_ops **ops, void **conn_arg)
+static int on_accept(void *arg, const struct net_peer *, const struct net_conn_ops **ops, void **conn_arg)
 {
-	(void)peer;
 	*ops = &conn_ops;
 	*conn_arg = arg;
 	return 0;
 }
 
-static bool knows(void *context, const struct net_peer *peer)
+static bool knows(void *, const struct net_peer *peer)
 {
-	(void)context;
 	return peer->manager;
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	memset(&f, 0, sizeof(f));
 	uv_loop_init(&f.loop);
 	uv_timer_init(&f.loop, &f.limit);
@@ -129,9 +124,8 @@ static int setup(void **state)
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	assert_int_equal(f.leader.pending.v.len, 0);
 	rpc_port_stop(&f.node.port, &(struct mesh_err){ MESH_E_CLOSED });
 	net_listener_close(f.listener, NULL, NULL);
@@ -148,9 +142,8 @@ static int teardown(void **state)
 	return loop_finish(&f.loop);
 }
 
-static void on_done(void *arg, int code, const struct mesh_err *err)
+static void on_done(void *, int code, const struct mesh_err *err)
 {
-	(void)arg;
 	assert_int_equal(code, err->code);
 	f.err = *err;
 	f.ends++;
@@ -168,9 +161,8 @@ static int outcome(void)
 
 /* ---- a manager's calls ---- */
 
-static void on_record(void *arg, const char *node, const char *p, size_t n)
+static void on_record(void *, const char *, const char *p, size_t n)
 {
-	(void)arg, (void)node;
 	snprintf(f.record, sizeof(f.record), "%.*s", (int)n, p);
 }
 
@@ -189,9 +181,8 @@ static struct rpc_ask *ask(const char *name, uint64_t timeout_ms)
 	               &(struct rpc_question){ name, { .v = args, .n = 2 }, timeout_ms, f.id.s }, &ops, NULL);
 }
 
-static void the_table_answers_by_name_and_schema(void **state)
+static void the_table_answers_by_name_and_schema(void **)
 {
-	(void)state;
 	ask("echo", HOUR_MS);
 	assert_int_equal(outcome(), 0);
 	assert_non_null(strstr(f.record, "{\"Name\":\"own\""));
@@ -204,9 +195,8 @@ static void the_table_answers_by_name_and_schema(void **state)
 	                     0);
 }
 
-static void a_job_ends_by_cancel_deadline_or_a_lost_connection(void **state)
+static void a_job_ends_by_cancel_deadline_or_a_lost_connection(void **)
 {
-	(void)state;
 	rpc_ask_cancel(ask("never", HOUR_MS));
 	UNTIL(f.cancels == 1);
 	ask("never", 1);
@@ -220,10 +210,9 @@ static void a_job_ends_by_cancel_deadline_or_a_lost_connection(void **state)
 }
 
 /* Its queue of lines is NULL, which UBSan watches. */
-static void a_log_without_lines_ends(void **state)
+static void a_log_without_lines_ends(void **)
 {
 	static const struct api_logs_ops ops = { .on_end = on_done };
-	(void)state;
 	logs_open(&f.loop, f.manager.mux, NULL, NULL, 0, &(struct agent_log_opts){ 0 }, &ops, NULL);
 	assert_int_equal(outcome(), 0);
 }
@@ -254,9 +243,8 @@ static struct rpc_dial *dial(const char *name, uint64_t silent_ms)
 	                &(struct wire_call){ what, .args = { .v = &what, .n = 1 } }, &ops, NULL, &f.err);
 }
 
-static void the_node_port_answers_only_its_own_rows(void **state)
+static void the_node_port_answers_only_its_own_rows(void **)
 {
-	(void)state;
 	dial("public", HOUR_MS);
 	assert_int_equal(outcome(), 0);
 	assert_int_equal(f.state, RPC_ANSWERED);
@@ -265,9 +253,8 @@ static void the_node_port_answers_only_its_own_rows(void **state)
 	assert_int_equal(outcome(), MESH_E_UNSUPPORTED);
 }
 
-static void a_dial_ends_by_cancel_a_second_call_or_silence(void **state)
+static void a_dial_ends_by_cancel_a_second_call_or_silence(void **)
 {
-	(void)state;
 	rpc_dial_cancel(dial("never", HOUR_MS));
 	struct rpc_dial *d = dial("never", HOUR_MS);
 	UNTIL(f.jobs == 1);
@@ -283,10 +270,9 @@ static void a_dial_ends_by_cancel_a_second_call_or_silence(void **state)
 	assert_int_equal(f.state, RPC_CONNECTED);
 }
 
-static void a_removed_node_gets_nothing_more(void **state)
+static void a_removed_node_gets_nothing_more(void **)
 {
 	struct dp_change only = { .kind = DP_NODE, .node = &(struct dp_node){ f.id } };
-	(void)state;
 	dial("never", HOUR_MS);
 	UNTIL(f.jobs);
 	rpc_port_follow(&f.node.port, &(struct dp_delta){ .snapshot = true, .changes = { .v = &only, .n = 1 } });
@@ -303,10 +289,9 @@ static void welcome(void)
 	rpc_leader_welcomed(&f.leader, f.node.conn);
 }
 
-static void a_lease_says_whether_it_may_have_taken_effect(void **state)
+static void a_lease_says_whether_it_may_have_taken_effect(void **)
 {
 	static const struct wire_run run;
-	(void)state;
 	rpc_leader_run(&f.leader, &run, false, on_done, NULL);
 	assert_int_equal(outcome(), MESH_E_NO_LEADER);
 	rpc_leader_run(&f.leader, &run, true, on_done, NULL);
@@ -329,9 +314,8 @@ static void on_found(void *arg, const struct wire_found *found)
 	on_done(arg, found->wait, &(struct mesh_err){ found->wait });
 }
 
-static void a_leader_gets_only_what_it_takes(void **state)
+static void a_leader_gets_only_what_it_takes(void **)
 {
-	(void)state;
 	assert_false(rpc_leader_send(&f.leader, WIRE_LOAD, &(struct wire_loads){ 0 }));
 	assert_null(rpc_leader_find(&f.leader, "web", on_found, NULL));
 	welcome();
@@ -350,9 +334,8 @@ static void on_needs(void *arg, const struct wire_needs *needs)
 	count(arg);
 }
 
-static void needs_are_asked_until_a_leader_can_tell(void **state)
+static void needs_are_asked_until_a_leader_can_tell(void **)
 {
-	(void)state;
 	struct rpc_request *r = rpc_leader_needs(&f.leader, on_needs, &f.ends);
 	rpc_request_extend(r, HOUR_MS);
 	welcome();

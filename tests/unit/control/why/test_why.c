@@ -5,7 +5,7 @@
 #include "tests/support/why_world.h"
 #include "control/doctor/checked.h"
 
-static void a_repeated_error_is_told_while_it_lasts(void **state)
+static void a_repeated_error_is_told_while_it_lasts(void **)
 {
 	static const struct {
 		const char *text;
@@ -20,7 +20,6 @@ static void a_repeated_error_is_told_while_it_lasts(void **state)
 		{ "error: permission denied for table a", 20, 1, "info log" },
 		{ "CRITICAL timeout", 20, 30, "" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		CLEAN_FREE char *json = xasprintf("'Ran':90000000000,'Errors':[{'Text':'%s','Count':10,'Lines':%d,"
 		                                  "'First':60000000000,'Last':%d000000000}]",
@@ -36,7 +35,7 @@ static void a_repeated_error_is_told_while_it_lasts(void **state)
 	expect("web", "warning log", "often");
 }
 
-static void a_start_that_ends_with_a_fatal_error_is_told(void **state)
+static void a_start_that_ends_with_a_fatal_error_is_told(void **)
 {
 	static const struct {
 		const char *error, *last, *check;
@@ -49,7 +48,6 @@ static void a_start_that_ends_with_a_fatal_error_is_told(void **state)
 		{ "[emerg] a reload has failed", "[emerg] a reload has failed", "", 30, true },
 		{ "FATAL: wrong password", "FATAL: wrong password", "", 89, true },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		CLEAN_FREE char *json =
 			xasprintf("'Ran':%lld,'HealthTest':[%s],'Log':['%s'],'Errors':[{'Text':'%s','Last':%lld}]",
@@ -61,17 +59,15 @@ static void a_start_that_ends_with_a_fatal_error_is_told(void **state)
 	}
 }
 
-static void the_last_line_of_a_worker_is_shown(void **state)
+static void the_last_line_of_a_worker_is_shown(void **)
 {
-	(void)state;
 	report(add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 90), "'SocketsKnown':true,'Log':['up','no luck']");
 	assert_string_equal(assess("web"), "");
 	assert_true(strs_has(&answer.untried, "whether its work succeeds; its log ends with: no luck"));
 }
 
-static void another_tag_of_a_missing_image_is_named(void **state)
+static void another_tag_of_a_missing_image_is_named(void **)
 {
-	(void)state;
 	add_task(add_service(2, "a", "'ContainerSpec':{'Image':'r.test:5000/boxes:1'}"), MD_TASK_RUNNING, 9);
 	add_task(add_service(3, "b", "'ContainerSpec':{'Image':'r.test:5000/box:1'}"), MD_TASK_RUNNING, 9);
 	web = add_service(1, "web", "'ContainerSpec':{'Image':'r.test:5000/box:l'}");
@@ -81,7 +77,7 @@ static void another_tag_of_a_missing_image_is_named(void **state)
 	expect("web", "error image", "n1 runs r.test:5000/box:1");
 }
 
-static void errors_of_nodes_are_told_apart(void **state)
+static void errors_of_nodes_are_told_apart(void **)
 {
 	static const char *const rows[][2] = {
 		{ "No such image: r.test/tls-connect:1", "error image" },
@@ -96,7 +92,6 @@ static void errors_of_nodes_are_told_apart(void **state)
 		{ "unable to find group staff: no matching entries in group file", "error user" },
 		{ "something that nobody has foreseen", "error start: n1 cannot start the task" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		web = add_service(1, "web", "'ContainerSpec':{'Image':'r.test/tls-connect:1'}");
 		struct md_task *t = add_task(web, MD_TASK_REJECTED, 2);
@@ -107,9 +102,8 @@ static void errors_of_nodes_are_told_apart(void **state)
 }
 
 /* Pruning images would delete those that no registry has. */
-static void the_cause_counts_and_not_the_words(void **state)
+static void the_cause_counts_and_not_the_words(void **)
 {
-	(void)state;
 	web = add_service(1, "web", "'ContainerSpec':{'Image':'r.test/app:1'}");
 	struct md_task *t = add_task(web, MD_TASK_REJECTED, 2);
 	t->status.err = xstrdup("volume plugin far: VolumeDriver.Mount: no space left on device");
@@ -117,16 +111,15 @@ static void the_cause_counts_and_not_the_words(void **state)
 	expect("web", "error mount", "no space left");
 }
 
-static void a_task_that_fails_while_its_node_answers_does_not_hide_the_log(void **state)
+static void a_task_that_fails_while_its_node_answers_does_not_hide_the_log(void **)
 {
-	(void)state;
 	web = add_service(1, "web", "");
 	report(add_exit(web, 1, 7), "'Ended':true,'Log':['TOKEN is not set']");
 	report(add_exit(web, 1, 1), "'Log':[]");
 	expect("web", "error crash", "--env-add TOKEN=VALUE");
 }
 
-static void a_crash_loop_stays_one_while_a_task_runs_briefly(void **state)
+static void a_crash_loop_stays_one_while_a_task_runs_briefly(void **)
 {
 	static const struct {
 		int failures, uptime_s;
@@ -136,7 +129,6 @@ static void a_crash_loop_stays_one_while_a_task_runs_briefly(void **state)
 		     { 1, 2, "info crash" },
 		     { 3, 60, "info crash" },
 		     { 3, 4000, "" } };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		web = add_service(1, "web", "");
 		for (int k = rows[i].failures; k > 0; k--)
@@ -147,11 +139,10 @@ static void a_crash_loop_stays_one_while_a_task_runs_briefly(void **state)
 	}
 }
 
-static void the_first_error_outlasts_its_task(void **state)
+static void the_first_error_outlasts_its_task(void **)
 {
 	struct why_first first;
 	struct map firsts = { 0 };
-	(void)state;
 	web = add_service(1, "web", "");
 	report(add_exit(web, 5, 300), "'Ended':true,'Log':['the import broke off']");
 	add_exit(web, 4, 3);
@@ -169,9 +160,8 @@ static void the_first_error_outlasts_its_task(void **state)
 	map_fini(&firsts);
 }
 
-static void failures_of_another_spec_or_a_finished_job_do_not_count(void **state)
+static void failures_of_another_spec_or_a_finished_job_do_not_count(void **)
 {
-	(void)state;
 	web = add_service(1, "web", "");
 	add_exit(web, 1, 5);
 	web->spec_version.index++;
@@ -186,9 +176,8 @@ static void failures_of_another_spec_or_a_finished_job_do_not_count(void **state
 	assert_string_equal(answer.summary, "2 of 2 services are well");
 }
 
-static void a_missed_time_is_a_warning_while_the_run_goes_on(void **state)
+static void a_missed_time_is_a_warning_while_the_run_goes_on(void **)
 {
-	(void)state;
 	for (int hangs = 0; hangs <= 1; hangs++) {
 		anew();
 		struct md_service *job = add_service(1, "job", "");
@@ -205,7 +194,7 @@ static void a_missed_time_is_a_warning_while_the_run_goes_on(void **state)
 	}
 }
 
-static void a_step_may_end_and_a_server_may_not(void **state)
+static void a_step_may_end_and_a_server_may_not(void **)
 {
 	static const struct {
 		const char *spec;
@@ -218,7 +207,6 @@ static void a_step_may_end_and_a_server_may_not(void **state)
 		{ "'RestartPolicy':{'Condition':'on-failure'}", true, false, "error ends" },
 		{ "", false, false, "error ends" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		web = add_service(1, "web", rows[i].spec);
 		struct md_task *failed = add_exit(web, 1, 30), *t = add_task(web, MD_TASK_COMPLETE, 20);
@@ -254,11 +242,10 @@ static void a_failed_update_that_is_over_is_a_note(void **state)
 	}
 }
 
-static void a_wrong_port_explains_the_refused_connection(void **state)
+static void a_wrong_port_explains_the_refused_connection(void **)
 {
 	struct doctor_checked checked = { 0 };
 	CLEAN_MAP struct map all = { 0 };
-	(void)state;
 	web = add_service(1, "web", "'ContainerSpec':{}");
 	struct md_task *t = add_task(web, MD_TASK_RUNNING, 100);
 	*LIST_ADD(&t->endpoint.ports) = (struct md_port){ .target = 80, .published = 8080 };
@@ -273,7 +260,7 @@ static void a_wrong_port_explains_the_refused_connection(void **state)
 	findings_fini(&checked.failed);
 }
 
-static void sockets_are_compared_with_published_ports(void **state)
+static void sockets_are_compared_with_published_ports(void **)
 {
 	static const struct {
 		int ran_s;
@@ -293,7 +280,6 @@ static void sockets_are_compared_with_published_ports(void **state)
 		  "target=80,protocol=udp" },
 		{ 16, "'Sockets':[{'Addr':'127.0.0.1','Port':80}]", "error loopback", "--env-add HOST=0.0.0.0" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		web = add_service(1, "web", "'ContainerSpec':{'Env':['DB_HOST=localhost','HOST=localhost']}");
 		struct md_task *t = add_task(web, MD_TASK_RUNNING, 100);
@@ -307,7 +293,7 @@ static void sockets_are_compared_with_published_ports(void **state)
 	}
 }
 
-static void sockets_are_compared_with_the_port_for_requests(void **state)
+static void sockets_are_compared_with_the_port_for_requests(void **)
 {
 	static const struct {
 		const char *port;
@@ -330,7 +316,6 @@ static void sockets_are_compared_with_the_port_for_requests(void **state)
 		{ "auto", { 0 }, "{'Addr':'127.0.0.1','Port':80}", "error loopback", "--env-add VARIABLE=0.0.0.0" },
 		{ "auto", { 0 }, "", "info listen: nothing listens for requests yet", "" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		web = add_service(1, "web", "");
 		struct md_task *t = add_task(web, MD_TASK_RUNNING, 100);
@@ -357,9 +342,8 @@ static struct md_service *add_named(unsigned k, const char *name, const char *ho
 	return v;
 }
 
-static void what_keeps_a_name_from_answering(void **state)
+static void what_keeps_a_name_from_answering(void **)
 {
-	(void)state;
 	add_named(1, "web", "shop.test");
 	add_named(2, "late", "shop.test");
 	expect("web", "", "");
@@ -384,9 +368,8 @@ static void what_keeps_a_name_from_answering(void **state)
 }
 
 /* A node of the last release does not know the question. */
-static void without_facts_the_store_tells(void **state)
+static void without_facts_the_store_tells(void **)
 {
-	(void)state;
 	struct md_task *t = add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 100);
 	*LIST_ADD(&t->endpoint.ports) = (struct md_port){ .target = 80, .published = 8080 };
 	t->status.silent = xstrdup("53/udp 70-90/tcp");
@@ -396,9 +379,8 @@ static void without_facts_the_store_tells(void **state)
 	expect("db", "error crash", "n1 has not sent the log: upgrade it");
 }
 
-static void a_slow_start_is_no_failed_check(void **state)
+static void a_slow_start_is_no_failed_check(void **)
 {
-	(void)state;
 	web = add_service(1, "web",
 	                  "'ContainerSpec':{'Healthcheck':{'Test':['CMD','ping'],'StartPeriod':60000000000}}");
 	struct md_task *t = add_task(web, MD_TASK_STARTING, 30), copy = *t;
@@ -414,7 +396,7 @@ static void a_slow_start_is_no_failed_check(void **state)
 	expect("web", "info health", "");
 }
 
-static void a_failed_check_shows_its_error(void **state)
+static void a_failed_check_shows_its_error(void **)
 {
 	static const char *const rows[][4] = {
 		{ "'CMD','curl'",
@@ -434,7 +416,6 @@ static void a_failed_check_shows_its_error(void **state)
 		  "what it finds", "chmod" },
 		{ "'CMD','a || b'", "127", "--health-cmd 'a || b'", "mistyped" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		CLEAN_FREE char *spec = xasprintf("'ContainerSpec':{'Healthcheck':{'Test':[%s]}}", rows[i][0]);
 		CLEAN_FREE char *check = xasprintf("'Ran':30000000000,'FailedChecks':5,'CheckCode':%s", rows[i][1]);
@@ -444,9 +425,8 @@ static void a_failed_check_shows_its_error(void **state)
 	}
 }
 
-static void each_node_gets_its_reason(void **state)
+static void each_node_gets_its_reason(void **)
 {
-	(void)state;
 	web = add_service(1, "web",
 	                  "'Placement':{'Constraints':['node.labels.zone != "
 	                  "a']},'Resources':{'Reservations':{'NanoCPUs':1500000000}}");
@@ -458,7 +438,7 @@ static void each_node_gets_its_reason(void **state)
 	       "has a|reserve less");
 }
 
-static void limits_are_alarms_while_they_are_reached(void **state)
+static void limits_are_alarms_while_they_are_reached(void **)
 {
 	static const char *const rows[][3] = {
 		{ "'Limits':[{'Resource':'memory','Reached':" LASTS "}]", "warning memory", "--limit-memory 128M" },
@@ -469,7 +449,6 @@ static void limits_are_alarms_while_they_are_reached(void **state)
 		{ "'Calls':[{'Inbound':true}],'Limits':[{'Resource':'cpu','Reached':" LASTS "}]", "warning throttled",
 		  "--limit-cpu 1" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		web = add_service(1, "web",
 		                  "'Resources':{'Limits':{'Pids':5,'MemoryBytes':67108864,'NanoCPUs':100000000}}");
@@ -479,9 +458,8 @@ static void limits_are_alarms_while_they_are_reached(void **state)
 	}
 }
 
-static void a_node_speaks_only_of_its_own_tasks(void **state)
+static void a_node_speaks_only_of_its_own_tasks(void **)
 {
-	(void)state;
 	struct md_task *t = add_exit(add_service(1, "web", ""), 1, 2);
 	CLEAN_FREE char *json = xasprintf("{'Task':{'ID':'%s','Log':['forged']}}", t->meta.id);
 	assert_int_equal(send_record(id('n', 2), t, json), 0);
@@ -489,11 +467,10 @@ static void a_node_speaks_only_of_its_own_tasks(void **state)
 	assert_null(strstr(assess("web"), "forged"));
 }
 
-static void names_mean_services_stacks_nodes_and_tasks(void **state)
+static void names_mean_services_stacks_nodes_and_tasks(void **)
 {
 	struct why_subject subject;
 	struct mesh_err err = { 0 };
-	(void)state;
 	web = add_service(1, "shop_web", "");
 	smap_set(&web->spec.labels, "com.docker.stack.namespace", "shop");
 	add_exit(web, 1, 9);
@@ -509,7 +486,7 @@ static void names_mean_services_stacks_nodes_and_tasks(void **state)
 	assert_int_equal(why_subject_find(store, "shop_web.10", WHY_CLUSTER, &subject, &err), MESH_E_NOT_FOUND);
 }
 
-static void a_worker_may_renew_itself(void **state)
+static void a_worker_may_renew_itself(void **)
 {
 	static const char *const rows[][3] = {
 		{ "'Ran':12000000000", "'Calls':[]", "info ends" },
@@ -517,7 +494,6 @@ static void a_worker_may_renew_itself(void **state)
 		{ "'Ran':12000000000,'Errors':[{'Text':'fatal'}]", "'Calls':[]", "error ends" },
 		{ "'Ran':12000000000", "'Calls':[{'Inbound':true,'LastAnswer':1}]", "error ends" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		const struct md_task *t = add_task(add_service(1, "web", ""), MD_TASK_COMPLETE, 2);
 		report(t, rows[i][0]);
@@ -528,9 +504,8 @@ static void a_worker_may_renew_itself(void **state)
 	assert_null(strstr(assess("web"), "--restart-condition"));
 }
 
-static void the_failure_that_holds_an_update_is_told(void **state)
+static void the_failure_that_holds_an_update_is_told(void **)
 {
-	(void)state;
 	for (int retried = 0; retried < 2; retried++, anew()) {
 		add_task(web = add_service(1, "web", ""), MD_TASK_RUNNING, 9000);
 		web->spec_version.index++;
@@ -549,9 +524,8 @@ static void the_failure_that_holds_an_update_is_told(void **state)
 	}
 }
 
-static void no_rollback_is_advised_to_the_same_spec(void **state)
+static void no_rollback_is_advised_to_the_same_spec(void **)
 {
-	(void)state;
 	for (int old_runs = 0; old_runs < 2; old_runs++, anew()) {
 		web = add_service(1, "web", "");
 		if (old_runs)
@@ -569,7 +543,7 @@ static void no_rollback_is_advised_to_the_same_spec(void **state)
 	}
 }
 
-static void replicas_with_different_volumes_of_one_name(void **state)
+static void replicas_with_different_volumes_of_one_name(void **)
 {
 	static const struct {
 		unsigned second_node;
@@ -583,7 +557,6 @@ static void replicas_with_different_volumes_of_one_name(void **state)
 		{ 1, true, false, NULL, "info shared-volume: several of its tasks on n1 write the same volume up" },
 		{ 1, true, false, "disposable", "" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		web = add_service(1, "web",
 		                  "'ContainerSpec':{'Mounts':[{'Type':'volume','Source':'up','Target':'/up'}]}");
@@ -608,7 +581,7 @@ static void replicas_with_different_volumes_of_one_name(void **state)
 	}
 }
 
-static void failed_requests_stay_until_one_succeeds(void **state)
+static void failed_requests_stay_until_one_succeeds(void **)
 {
 	static const char *const rows[][4] = {
 		{ "'Failures':3,'Code':502,'Failed':50", "'Failures':0", "error requests", "mesh.http.backend.tls" },
@@ -643,7 +616,6 @@ static void failed_requests_stay_until_one_succeeds(void **state)
 		  "in a circle|3 have failed in a row, the last one 0 s ago; no success is known" },
 		{ "'Failures':3,'Code':504,'Failed':200000000000", "'Failures':0", "info requests", "changed since" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		add_named(1, "web", "shop.test")->meta.updated_at = NOW - 100 * S;
 		for (unsigned k = 0; k < 2; k++) {
@@ -656,9 +628,8 @@ static void failed_requests_stay_until_one_succeeds(void **state)
 	}
 }
 
-static void callers_are_summed_over_the_nodes(void **state)
+static void callers_are_summed_over_the_nodes(void **)
 {
-	(void)state;
 	add_named(1, "web", "shop.test");
 	for (unsigned k = 1; k <= 2; k++) {
 		CLEAN_FREE char *json =
@@ -681,7 +652,7 @@ static void report_requests(const char *members)
 	assert_int_equal(send_record(id('n', 1), &(struct md_task){ 0 }, json), 0);
 }
 
-static void it_says_whether_it_has_seen_a_success(void **state)
+static void it_says_whether_it_has_seen_a_success(void **)
 {
 	static const char *const rows[][3] = {
 		{ "'Served':3000000000,'Succeeded':3000000000", "a request to it succeeded 3 s ago", "public DNS" },
@@ -692,7 +663,6 @@ static void it_says_whether_it_has_seen_a_success(void **state)
 		  "a request to it succeeded 3 s ago, but 8 of 9 failed in the last minute", "public DNS" },
 		{ "'Succeeded':7200000000000", "", "2 h ago, was an earlier task's" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		add_named(1, "web", "shop.test");
 		report_requests(rows[i][0]);
@@ -705,7 +675,7 @@ static void it_says_whether_it_has_seen_a_success(void **state)
 	assert_non_null(strstr(answer.unknown.v[0], "none passes the front door"));
 }
 
-static void requests_without_an_answer_are_told(void **state)
+static void requests_without_an_answer_are_told(void **)
 {
 	static const char *const rows[][4] = {
 		{ "'Stalled':3,'StalledAge':70000000000", "'Succeeded':80000000000", "error requests",
@@ -719,7 +689,6 @@ static void requests_without_an_answer_are_told(void **state)
 		{ "'Stalled':2,'StalledAge':70000000000", "'Succeeded':80000000000", "", "" },
 		{ "'Stalled':3,'StalledAge':70000000000", NULL, "info requests", "long polls" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		struct md_service *v = rows[i][1] ? add_named(1, "web", "shop.test") : add_service(1, "web", "");
 		report(add_task(v, MD_TASK_RUNNING, 90), rows[i][0]);
@@ -730,14 +699,13 @@ static void requests_without_an_answer_are_told(void **state)
 	}
 }
 
-static void a_service_answers_for_its_split(void **state)
+static void a_service_answers_for_its_split(void **)
 {
 	static const char *const rows[][3] = {
 		{ "mesh.split", "web=3,canary=7", "error requests" },
 		{ "mesh.split.header", "canary=X-Canary:yes", "error requests" },
 		{ "mesh.split", "web=1,canary=0", "" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		struct md_service *canary = add_service(1, "canary", "");
 		smap_set(&canary->spec.labels, "mesh.http.port", "80");
@@ -751,7 +719,7 @@ static void a_service_answers_for_its_split(void **state)
 	}
 }
 
-static void a_trace_is_a_note_while_requests_succeed(void **state)
+static void a_trace_is_a_note_while_requests_succeed(void **)
 {
 	static const char *const rows[][3] = {
 		{ "'Succeeded':3000000000", "info log", "the last one 3 s ago" },
@@ -759,7 +727,6 @@ static void a_trace_is_a_note_while_requests_succeed(void **state)
 		{ "'Served':3000000000", "warning log", "" },
 		{ "'Succeeded':3000000000,'Failures':1,'Code':500,'Failed':1", "warning log", "" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		report(add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 90),
 		       "'Ran':90000000000,'Errors':[{'Text':'KeyError','Traced':true,'Count':10,'Lines':20,"
@@ -769,13 +736,12 @@ static void a_trace_is_a_note_while_requests_succeed(void **state)
 	}
 }
 
-static void a_failure_behind_a_proxy_shows_the_error_of_the_callee(void **state)
+static void a_failure_behind_a_proxy_shows_the_error_of_the_callee(void **)
 {
 	static const char *const rows[][3] = {
 		{ "1000000000", "it calls api, which has logged an error at that time:|log: KeyError|", "info log" },
 		{ "200000000000", "it calls api|the fault is in this program, or in a service that it calls", "" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		const struct md_task *front = add_task(add_named(1, "web", "shop.test"), MD_TASK_RUNNING, 300);
 		const struct md_task *back = add_task(add_service(2, "api", ""), MD_TASK_RUNNING, 300);
@@ -797,9 +763,8 @@ static void a_failure_behind_a_proxy_shows_the_error_of_the_callee(void **state)
 	}
 }
 
-static void an_old_task_need_not_open_the_port_of_a_new_one(void **state)
+static void an_old_task_need_not_open_the_port_of_a_new_one(void **)
 {
-	(void)state;
 	for (int updated = 0; updated < 2; updated++, anew()) {
 		struct md_task *old = add_task(web = add_service(1, "web", ""), MD_TASK_RUNNING, 100);
 		*LIST_ADD(&old->status.faults) = (struct dp_port_state){ .port = 81, .fault = DP_PORT_NEVER_OPENED };

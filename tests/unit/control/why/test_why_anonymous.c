@@ -24,9 +24,8 @@ static bool is_asked_about(void)
 	return asked;
 }
 
-static void written_files_are_a_warning(void **state)
+static void written_files_are_a_warning(void **)
 {
-	(void)state;
 	web = add_service(1, "web", ABOVE);
 	add_writer("/db/data", "'5f0c'");
 	expect("web", "warning anonymous-volume: no later task will get the files in /db/data",
@@ -41,9 +40,8 @@ static void written_files_are_a_warning(void **state)
 	expect("web", "", "restore --node n1 shop_VOLUME FILE|# in the file of stack shop");
 }
 
-static void replicas_are_not_sent_to_one_volume(void **state)
+static void replicas_are_not_sent_to_one_volume(void **)
 {
-	(void)state;
 	web = add_service(1, "web", "");
 	web->spec.mode.replicated = XNEW(struct md_replicated);
 	web->spec.mode.replicated->replicas = (struct opt_u64){ true, 2 };
@@ -53,10 +51,9 @@ static void replicas_are_not_sent_to_one_volume(void **state)
 	assert_true(answer.findings.n == 1 && !answer.findings.v[0].commands.n);
 }
 
-static void a_change_leaves_the_files_of_its_split_alone(void **state)
+static void a_change_leaves_the_files_of_its_split_alone(void **)
 {
 	struct why_subject subject;
-	(void)state;
 	web = add_service(1, "web", "");
 	add_writer("/data", "'5f0c'");
 	smap_set(&add_service(2, "front", "")->spec.labels, "mesh.split", "web=1");
@@ -67,10 +64,9 @@ static void a_change_leaves_the_files_of_its_split_alone(void **state)
 	why_subject_fini(&subject);
 }
 
-static void other_volumes_are_no_alarm(void **state)
+static void other_volumes_are_no_alarm(void **)
 {
 	enum { UNWRITTEN, SCRATCH, DISPOSABLE, KEPT, JOB, KINDS };
-	(void)state;
 	for (int kind = 0; kind < KINDS; kind++, anew()) {
 		web = add_service(1, "web", "");
 		if (kind == DISPOSABLE)

@@ -2,9 +2,8 @@
 /* What "meshctl why" says about the names that tasks ask for, and about their connections. */
 #include "tests/support/why_world.h"
 
-static void calls_that_no_node_counts_are_untried(void **state)
+static void calls_that_no_node_counts_are_untried(void **)
 {
-	(void)state;
 	report(add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 100), "'Uncounted':'its driver is nft'");
 	assess("web");
 	assert_true(strs_has(&answer.untried, "the calls of web.1 on n1: its driver is nft"));
@@ -17,9 +16,8 @@ static void attach(struct md_service *v, unsigned network, const char *alias)
 	strs_add(&on->aliases, alias);
 }
 
-static void names_count_while_they_are_on_another_network(void **state)
+static void names_count_while_they_are_on_another_network(void **)
 {
-	(void)state;
 	attach(web = add_service(1, "web", ""), 1, "web");
 	attach(add_service(2, "shop_db", ""), 2, "db");
 	struct md_task *t = add_task(web, MD_TASK_RUNNING, 50);
@@ -33,9 +31,8 @@ static void names_count_while_they_are_on_another_network(void **state)
 	assert_string_equal(assess("web"), "");
 }
 
-static void the_name_of_a_task_is_no_typing_error(void **state)
+static void the_name_of_a_task_is_no_typing_error(void **)
 {
-	(void)state;
 	attach(web = add_service(1, "web", "'ContainerSpec':{'Env':['PEER=db1']}"), 1, "web");
 	struct md_service *db = add_service(2, "db", "'ContainerSpec':{'Hostname':'db{{.Task.Slot}}'}");
 	attach(db, 1, "db");
@@ -58,9 +55,8 @@ static void the_name_of_a_task_is_no_typing_error(void **state)
 	       "meshctl why db");
 }
 
-static void a_network_is_advised_for_all_of_a_pod_and_a_split(void **state)
+static void a_network_is_advised_for_all_of_a_pod_and_a_split(void **)
 {
-	(void)state;
 	struct md_service *side = add_service(2, "side", "");
 	web = add_service(1, "web", "");
 	add_service(3, "green", "");
@@ -85,9 +81,8 @@ static void a_network_is_advised_for_all_of_a_pod_and_a_split(void **state)
 	       "|networks:|  net2: {external: true}\n");
 }
 
-static void the_name_of_the_machine_needs_no_dns_server(void **state)
+static void the_name_of_the_machine_needs_no_dns_server(void **)
 {
-	(void)state;
 	web = add_service(1, "shop_web", "'ContainerSpec':{'Env':['API=host.docker.internal']}");
 	smap_set(&web->spec.labels, "com.docker.stack.namespace", "shop");
 	struct md_task *t = add_task(web, MD_TASK_RUNNING, 50);
@@ -101,7 +96,7 @@ static void the_name_of_the_machine_needs_no_dns_server(void **state)
 #define REFUSED ",'Failure':'refused','Failures':"
 #define DROPPED ",'Failure':'dropped','Failures':" LASTS ",'Reason':"
 
-static void calls_are_judged_by_their_outcomes(void **state)
+static void calls_are_judged_by_their_outcomes(void **)
 {
 	static const char *const rows[][3] = {
 		{ "'Peer':'db','Port':5432,'Refused':9,'Answered':1", "", "" },
@@ -130,7 +125,6 @@ static void calls_are_judged_by_their_outcomes(void **state)
 		  "},{'Kind':'address','Peer':'192.0.2.1','Port':80,'LastAnswer':99001",
 		  "info outside", "" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		struct md_service *db = add_service(2, "db", ""), *vault = add_service(3, "vault", "");
 		CLEAN_FREE char *calls = xasprintf("'Calls':[{%s}]", rows[i][0]);
@@ -150,11 +144,10 @@ static void calls_are_judged_by_their_outcomes(void **state)
 }
 
 /* All failures came at once, 80 s ago. */
-static void a_failure_stays_until_the_next_client(void **state)
+static void a_failure_stays_until_the_next_client(void **)
 {
 	static const char *const warnings[] = { "warning log", "warning name", "warning localhost" };
 	static const char *const shown[] = { "a mount of n1 at /www", "in the variable DSN|", "" };
-	(void)state;
 	for (size_t kind = 0; kind < ARRAY_SIZE(warnings); kind++)
 		for (int client_s = 5; client_s <= 35; client_s += 15, anew()) {
 			web = add_service(
@@ -182,30 +175,27 @@ static void a_failure_stays_until_the_next_client(void **state)
 		}
 }
 
-static void a_call_that_ended_the_task_comes_first(void **state)
+static void a_call_that_ended_the_task_comes_first(void **)
 {
-	(void)state;
 	add_service(2, "db", "");
 	struct md_task *t = add_exit(add_service(1, "web", ""), 1, 2);
 	report_outcomes(t->node.s, t, "'Ended':9100,'Calls':[{'Peer':'db','Port':80" REFUSED OVER "}]");
 	expect("web", "error callee: it calls db:80, but no task of db runs", "error crash");
 }
 
-static void a_service_that_calls_itself(void **state)
+static void a_service_that_calls_itself(void **)
 {
-	(void)state;
 	struct md_task *t = add_exit(add_service(1, "web", ""), 1, 2);
 	report_outcomes(t->node.s, t, "'Ended':9100,'Calls':[{'Peer':'web','Port':80" REFUSED OVER "}]");
 	expect("web", "error callee: it calls web:80, which is this service itself", "let it listen before");
 }
 
-static void a_wrong_port_behind_a_split_is_told_once(void **state)
+static void a_wrong_port_behind_a_split_is_told_once(void **)
 {
 	static const char *const rows[] = {
 		"'Calls':[{'Peer':'api','Port':80" REFUSED LASTS "}]",
 		"'Calls':[{'Peer':'blue','Port':80" REFUSED LASTS "},{'Peer':'green','Port':80" REFUSED LASTS "}]",
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		smap_set(&add_service(2, "api", "")->spec.labels, "mesh.split", "blue=1,green=1");
 		for (unsigned k = 0; k < 2; k++)
@@ -219,7 +209,7 @@ static void a_wrong_port_behind_a_split_is_told_once(void **state)
 	}
 }
 
-static void a_listener_without_ipv6_is_told_at_both_ends(void **state)
+static void a_listener_without_ipv6_is_told_at_both_ends(void **)
 {
 	static const struct {
 		bool ipv6, told;
@@ -231,7 +221,6 @@ static void a_listener_without_ipv6_is_told_at_both_ends(void **state)
 		{ true, false, "::1", REFUSED OVER },
 		{ true, false, "::1", ",'Failure':'timed_out','Failures':" LASTS },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		struct md_network *net = store_tx_edit(tx, STORE_NETWORK, id('o', 1));
 		struct md_service *db = add_service(2, "db", "");

@@ -39,7 +39,7 @@ static void remember(char *entry)
 	free(entry);
 }
 
-static void clients_without_an_answer_are_an_error(void **state)
+static void clients_without_an_answer_are_an_error(void **)
 {
 	static const char *const rows[][2] = {
 		{ "'LastServed':500," UNANSWERED, "error clients" },
@@ -51,7 +51,6 @@ static void clients_without_an_answer_are_an_error(void **state)
 		{ "'LastServed':500," LONG_AGO, "" },
 		{ "'LastServed':500,'Held':5," LONG_AGO, "error clients" }, /* Its queue is full. */
 	};
-	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		anew();
@@ -65,7 +64,7 @@ static void clients_without_an_answer_are_an_error(void **state)
 	}
 }
 
-static void clients_count_together_while_all_tasks_hang(void **state)
+static void clients_count_together_while_all_tasks_hang(void **)
 {
 #define ONE "'LastServed':500,'Unanswered':{'Count':1,'First':99000,'Last':99000}"
 	static const char *const rows[][3] = {
@@ -73,7 +72,6 @@ static void clients_count_together_while_all_tasks_hang(void **state)
 		{ ONE, "'Served':0", "" },                      /* The program has closed that socket. */
 		{ "'Held':1," ONE, "'Served':5000000000", "" }, /* A client was answered in between. */
 	};
-	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		anew();
@@ -93,9 +91,8 @@ static void clients_count_together_while_all_tasks_hang(void **state)
 	}
 }
 
-static void a_new_task_is_judged_by_those_before_it(void **state)
+static void a_new_task_is_judged_by_those_before_it(void **)
 {
-	(void)state;
 	const struct md_task *t = add_running();
 	report_outcomes(t->node.s, t, "'Ports':[{'Port':80," UNANSWERED "}]");
 	remember(history_answers(t->service.s, 81));
@@ -106,9 +103,8 @@ static void a_new_task_is_judged_by_those_before_it(void **state)
 	assert_false(answer.well);
 }
 
-static void callers_count_at_a_port_that_used_to_accept(void **state)
+static void callers_count_at_a_port_that_used_to_accept(void **)
 {
-	(void)state;
 	add_running();
 	const struct md_task *caller = add_task(add_service(2, "front", ""), MD_TASK_RUNNING, 900);
 	report_outcomes(caller->node.s, caller,
@@ -120,9 +116,8 @@ static void callers_count_at_a_port_that_used_to_accept(void **state)
 	expect("web", "error clients", "connections of front to its port 80 get no answer");
 }
 
-static void refused_clients_count_until_one_is_answered(void **state)
+static void refused_clients_count_until_one_is_answered(void **)
 {
-	(void)state;
 	const struct md_task *t = add_server(MD_TASK_STARTING, 20);
 	report_clients(t, "'Served':90000000000,'Refused':20000000000,'ThirdRefused':40000000000");
 	assert_string_equal(assess("web"), "");
@@ -134,7 +129,7 @@ static void refused_clients_count_until_one_is_answered(void **state)
 	assert_string_equal(assess("web"), "");
 }
 
-static void a_peer_is_optional_while_clients_are_served(void **state)
+static void a_peer_is_optional_while_clients_are_served(void **)
 {
 #define CALL "{'Kind':'address','Peer':'192.0.2.9','Port':4318,'Failure':'refused','Failures':" LASTS
 #define CLIENTS "{'Inbound':true,'Kind':'outside','Port':80,'LastAnswer':99000,"
@@ -147,7 +142,6 @@ static void a_peer_is_optional_while_clients_are_served(void **state)
 		{ CALL "}," CLIENTS "'Answered':30}", "'Served':50000000000", "warning outside" },
 		{ CALL "}", "'Served':0", "warning outside" },
 	};
-	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		anew();
@@ -159,9 +153,8 @@ static void a_peer_is_optional_while_clients_are_served(void **state)
 	}
 }
 
-static void a_server_may_renew_itself(void **state)
+static void a_server_may_renew_itself(void **)
 {
-	(void)state;
 	const struct md_task *t = add_server(MD_TASK_COMPLETE, 31);
 	report(t, "'Ended':true,'Ran':30000000000");
 	expect("web", "error ends", "");
@@ -170,9 +163,8 @@ static void a_server_may_renew_itself(void **state)
 	expect("web", "info ends", "renews itself");
 }
 
-static void a_start_is_slow_until_it_harms_or_never_ends(void **state)
+static void a_start_is_slow_until_it_harms_or_never_ends(void **)
 {
-	(void)state;
 	struct md_task *t = add_server(MD_TASK_RUNNING, 150);
 	report(t, "'SocketsKnown':true,'Sockets':[]");
 	expect("web", "info listen", "yet");
@@ -187,17 +179,15 @@ static void a_start_is_slow_until_it_harms_or_never_ends(void **state)
 	assert_false(answer.findings.v->planned);
 }
 
-static void the_disk_of_a_mount_is_told(void **state)
+static void the_disk_of_a_mount_is_told(void **)
 {
-	(void)state;
 	const struct md_task *t = add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 900);
 	report(t, "'Disks':[{'Target':'/data','Room':'0B of 1GB are free in /srv','Full':true}]");
 	expect("web", "error disk: a mount of web.1 on n1 is on a disk that is full", "/data: 0B of 1GB");
 }
 
-static void a_closed_front_door_leaves_no_site_well(void **state)
+static void a_closed_front_door_leaves_no_site_well(void **)
 {
-	(void)state;
 	struct md_service *shop = add_service(1, "shop", "");
 	smap_set(&shop->spec.labels, "mesh.http.host", "shop.test");
 	add_task(shop, MD_TASK_RUNNING, 900);
@@ -211,12 +201,11 @@ static void a_closed_front_door_leaves_no_site_well(void **state)
 	assert_string_equal(answer.summary, "1 of 2 services are well");
 }
 
-static void a_log_leaves_only_its_verdict(void **state)
+static void a_log_leaves_only_its_verdict(void **)
 {
 	static const char *const rows[][2] = { { "cannot write hunter2: No space left on device", "warning log" },
 		                               { "error: no page /hunter2", "warning log" },
 		                               { "hunter2 has processed 12 jobs, 0 failed, errors=0", "info log" } };
-	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		anew();
@@ -235,14 +224,13 @@ static void a_log_leaves_only_its_verdict(void **state)
 
 /* ---- the history of a node ---- */
 
-static void the_history_outlasts_a_daemon(void **state)
+static void the_history_outlasts_a_daemon(void **)
 {
 	struct history before = { 0 };
 	struct history after = { 0 };
 	CLEAN_BUF struct buf text = { 0 };
 	SCH_LOCAL(task_outcomes, o);
 	SCH_LOCAL(why_record, r);
-	(void)state;
 
 	outcomes_add_reply(&o, REPLY_SERVED, &(struct outcome_event){ .port = 80, .count = 1, .at_ms = 5 });
 	outcomes_add_reply(&o, REPLY_CUT, &(struct outcome_event){ .port = 514, .count = 1, .at_ms = 5 });
@@ -261,10 +249,9 @@ static void the_history_outlasts_a_daemon(void **state)
 	history_fini(&after);
 }
 
-static void a_full_history_forgets_its_oldest_entry(void **state)
+static void a_full_history_forgets_its_oldest_entry(void **)
 {
 	struct history h = { 0 };
-	(void)state;
 
 	for (unsigned port = 1; port <= WHY_HISTORY_MAX + 1; port++) {
 		struct outcome_port served = { .port = (uint16_t)port, .served_ms = 1 };
@@ -278,12 +265,11 @@ static void a_full_history_forgets_its_oldest_entry(void **state)
 	history_fini(&h);
 }
 
-static void a_refusal_gets_the_time_of_the_look_before(void **state)
+static void a_refusal_gets_the_time_of_the_look_before(void **)
 {
 	static const uint64_t counts[] = { 700, 701, 703 };
 	struct history h = { 0 };
 	SCH_LOCAL(why_record, r);
-	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(counts); i++) {
 		sch_clear(&why_record_schema, &r);

@@ -4,9 +4,8 @@
 #include "control/model/objects/cluster.h"
 #include "tests/support/why_world.h"
 
-static void it_names_the_node_with_most_members_and_the_wait(void **state)
+static void it_names_the_node_with_most_members_and_the_wait(void **)
 {
-	(void)state;
 	anew();
 	web = add_service(1, "web", "");
 	smap_set(&web->spec.labels, MD_LABEL_STATEFUL, "true");
@@ -35,9 +34,8 @@ static const char *advice_for(const char *hostname, const char *volume, const ch
 	return strstr(assess("web"), "--label-add mesh.stateful=true");
 }
 
-static void it_suggests_the_label_for_names_and_volumes_by_slot(void **state)
+static void it_suggests_the_label_for_names_and_volumes_by_slot(void **)
 {
-	(void)state;
 	assert_non_null(advice_for("db-{{.Task.Slot}}", "rows-{{.Task.Slot}}", NULL));
 	assert_true(answer.well);
 

@@ -18,17 +18,15 @@ static void expect(const char *head, const char *frames, const char *tail, const
 	assert_in_range(t.log.n, 1, 8);
 }
 
-static void python(void **state)
+static void python(void **)
 {
-	(void)state;
 	expect("Traceback (most recent call last):\n  File \"/app/a.py\", line 3, in <module>\n    get()\n",
 	       "  File \"/usr/lib/python3.11/os.py\", line 9, in get\n    raise KeyError(key)\n    ^^^^^\n",
 	       "KeyError: 'DSN'\n[INFO] Worker exiting\n", "KeyError: 'DSN' @ \"/app/a.py\", line 3, in <module>\n");
 }
 
-static void java(void **state)
+static void java(void **)
 {
-	(void)state;
 	expect("\033[31mjava.lang.IllegalStateException: no pool\033[0m\n", "\tat shop.Main.run(Main.java:4)\n",
 	       "Caused by: java.net.UnknownHostException: db\n\tat java.base/java.net.Socket.connect(Socket.java:6)\n"
 	       "\tat shop.Pool.open(Pool.java:7)\n\t... 50 more\n",
@@ -36,9 +34,8 @@ static void java(void **state)
 	       "Caused by: java.net.UnknownHostException: db @ shop.Pool.open(Pool.java:7)\n");
 }
 
-static void node(void **state)
+static void node(void **)
 {
-	(void)state;
 	expect("node:internal/loader:12\n  throw err;\n  ^\n\nError: Cannot find module 'pg'\nRequire stack:\n- "
 	       "/app/a.js\n",
 	       "    at load (node:internal/loader:1:2)\n",
@@ -47,42 +44,37 @@ static void node(void **state)
 	       "Error: Cannot find module 'pg' @ main (/app/a.js:1:9)\n[cause]: Error: gone @ \n");
 }
 
-static void go(void **state)
+static void go(void **)
 {
-	(void)state;
 	expect("panic: runtime error: nil pointer\n[signal SIGSEGV: segmentation violation]\n",
 	       "\ngoroutine 1 [running]:\nmain.(*Shop).open(0x0, {0x1, 0x2})\n\t/src/main.go:8 +0x1d\n"
 	       "created by main.main in goroutine 1\n\t/src/main.go:3 +0x2\n",
 	       "exit status 2\n", "panic: runtime error: nil pointer @ /src/main.go:8\n");
 }
 
-static void frames_without_an_error(void **state)
+static void frames_without_an_error(void **)
 {
-	(void)state;
 	expect("", "    at main (/app/a.js:1:9)\n", "done\n", "");
 }
 
-static void the_complaint_above_a_usage_text(void **state)
+static void the_complaint_above_a_usage_text(void **)
 {
-	(void)state;
 	expect("httpd: unrecognized option '--port'\n", "", "Usage: httpd\n",
 	       "httpd: unrecognized option '--port' @ \n");
 }
 
-static void a_refusal_is_an_error(void **state)
+static void a_refusal_is_an_error(void **)
 {
-	(void)state;
 	expect("DENIED protected mode\nsh: /a: Read-only file system\n", "", "GET /denied err=nil\n",
 	       "DENIED protected mode @ \nsh: /a: Read-only file system @ \n");
 }
 
-static void errors_without_a_trace(void **state)
+static void errors_without_a_trace(void **)
 {
 	SCH_LOCAL(why_task, t);
 	struct why_digest d = { .facts = &t };
 	const char *lines[] = { "[9] [CRITICAL] timeout", "GET /error 200", "0 errors, failed=0", "{\"error\":null}",
 		                "[10] [CRITICAL] timeout" };
-	(void)state;
 	for (int i = 0; i < 5; i++)
 		why_digest_line(&d, lines[i], strlen(lines[i]), 9 - i);
 	assert_int_equal(t.errors.n, 1);

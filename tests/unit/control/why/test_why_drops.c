@@ -12,7 +12,7 @@ static void drops_on(unsigned node, const char *record)
 	assert_int_equal(send_record(id('n', node), t, record), 0);
 }
 
-static void harmless_drops_are_told_only_of_the_node(void **state)
+static void harmless_drops_are_told_only_of_the_node(void **)
 {
 	static const struct {
 		const char *reason, *advice;
@@ -24,7 +24,6 @@ static void harmless_drops_are_told_only_of_the_node(void **state)
 		{ "unknown_dst", "", true },
 		{ "isolated", "", false },
 	};
-	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		CLEAN_FREE char *record =
@@ -48,9 +47,8 @@ static bool is_unknown(const char *name, const char *words)
 	return false;
 }
 
-static void sums_belong_to_no_service(void **state)
+static void sums_belong_to_no_service(void **)
 {
-	(void)state;
 	drops_on(1, "{'Drops':[{'Reason':'ipv6_nd','FromName':'web.1','Count':1}],"
 	            "'Totals':[{'Reason':'ipv6_nd','Count':30},{'Reason':'allow_to','Count':2}]}");
 	smap_set(&web->spec.labels, "mesh.allow.to", "none");
@@ -64,9 +62,8 @@ static void sums_belong_to_no_service(void **state)
 	assert_int_equal(answer.findings.n, 1);
 }
 
-static void a_refusal_is_told_at_both_ends(void **state)
+static void a_refusal_is_told_at_both_ends(void **)
 {
-	(void)state;
 	drops_on(1, "{'Drops':[{'Reason':'no_backend','FromName':'web.1','ToName':'db','Count':3}],"
 	            "'Totals':[{'Reason':'no_backend','Target':'db','Count':9}]}");
 
@@ -75,9 +72,8 @@ static void a_refusal_is_told_at_both_ends(void **state)
 	assert_true(strs_has(&answer.traffic, "refused so far, while no task of db served: 9 connections or packets"));
 }
 
-static void drops_without_ends_are_told_of_services_with_such_a_rule(void **state)
+static void drops_without_ends_are_told_of_services_with_such_a_rule(void **)
 {
-	(void)state;
 	drops_on(1, "{'Drops':[{'Reason':'isolated','Count':4},{'Reason':'allow_to','Count':5}]}");
 	assert_string_equal(assess("web"), "");
 	expect("n1", "info drops: n1 drops packets", "4 just now, for the reason isolated");
@@ -96,9 +92,8 @@ static void drops_without_ends_are_told_of_services_with_such_a_rule(void **stat
 	expect("web", "info drops", "mesh.publish.sources=10.1.0.0/16,ADDRESS web");
 }
 
-static void a_full_table_is_told_of_the_service_that_fills_it(void **state)
+static void a_full_table_is_told_of_the_service_that_fills_it(void **)
 {
-	(void)state;
 	drops_on(2, "{'Faults':[{'Severity':'warning','Check':'table','Text':'full','Mend':'more','Item':'web'}],"
 	            "'Totals':[{'Reason':'flow_full','Count':7}]}");
 	expect("web", "warning table: n2 has refused connections", "7 packets so far, for the reason flow_full");
@@ -114,9 +109,8 @@ static void a_full_table_is_told_of_the_service_that_fills_it(void **state)
 	assert_string_equal(assess("web"), "");
 }
 
-static void no_reason_hides_another(void **state)
+static void no_reason_hides_another(void **)
 {
-	(void)state;
 	drops_on(1, "{'Drops':[{'Reason':'spoof','From':'a'},{'Reason':'nat','From':'a'},{'Reason':'ttl','From':'a'},"
 	            "{'Reason':'clear','From':'a'},{'Reason':'fragment','From':'a'}],"
 	            "'Totals':[{'Reason':'multicast','Count':7}]}");
@@ -125,7 +119,7 @@ static void no_reason_hides_another(void **state)
 	expect("n1", "info drops", "n1 has dropped 7 packets earlier");
 }
 
-static void a_refused_name_is_proposed(void **state)
+static void a_refused_name_is_proposed(void **)
 {
 	static const char *const rows[][3] = {
 		{ "api.example", "192.0.2.7:443", "'mesh.allow.to=dns:*.s3.example,dns:api.example:443' web" },
@@ -136,7 +130,6 @@ static void a_refused_name_is_proposed(void **state)
 		{ "a.example,outside", "[2001:db8::7]:443", ",[2001:db8::7]:443' web" },
 		{ "a.example,outside", "2001:db8::7", ",2001:db8::7' web" },
 	};
-	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		CLEAN_FREE char *first =
@@ -162,16 +155,15 @@ static void calls_with_label(const char *allowed)
 	report_outcomes(t->node.s, t, "'Calls':[" FORBIDDEN("192.0.2.7") "," FORBIDDEN("192.0.2.8") "]");
 }
 
-static void a_forbidden_name_is_told_once(void **state)
+static void a_forbidden_name_is_told_once(void **)
 {
-	(void)state;
 	calls_with_label("db,dns:api.example:4430");
 	expect("web", "warning policy: it calls api.example (192.0.2.7:443), which a rule forbids",
 	       "mesh.allow.to=db,dns:api.example:4430,dns:api.example:443 web");
 	assert_int_equal(answer.findings.n, 1);
 }
 
-static void a_refusal_is_told_until_a_rule_allows_the_call(void **state)
+static void a_refusal_is_told_until_a_rule_allows_the_call(void **)
 {
 	static const struct {
 		const char *label;
@@ -186,7 +178,6 @@ static void a_refusal_is_told_until_a_rule_allows_the_call(void **state)
 		{ "192.0.2.70,192.0.2.80", false },
 		{ "192.0.2.7:80,192.0.2.8:80", false },
 	};
-	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		calls_with_label(rows[i].label);
@@ -197,9 +188,8 @@ static void a_refusal_is_told_until_a_rule_allows_the_call(void **state)
 	}
 }
 
-static void no_name_opens_the_address_of_a_node(void **state)
+static void no_name_opens_the_address_of_a_node(void **)
 {
-	(void)state;
 	struct md_node *n = store_tx_create(tx, STORE_NODE, id('n', 3));
 	n->status.addr = xstrdup("192.0.2.7");
 	web = add_service(1, "web", "");
@@ -213,9 +203,8 @@ static void no_name_opens_the_address_of_a_node(void **state)
 }
 
 /* The note about the old call is found first, and shown last. */
-static void each_command_keeps_the_entries_above_it(void **state)
+static void each_command_keeps_the_entries_above_it(void **)
 {
-	(void)state;
 	drops_on(1, "{'Drops':[{'Reason':'allow_to','FromName':'web.1','ToName':'db','Count':1},"
 	            "{'Reason':'allow_to','FromName':'web.1','To':'203.0.113.9:53','Count':1}]}");
 	smap_set(&web->spec.labels, "mesh.allow.to", "none");
@@ -232,11 +221,10 @@ static void each_command_keeps_the_entries_above_it(void **state)
 	expect("n1", "info drops", "mesh.allow.to=db,203.0.113.9:53 web");
 }
 
-static void the_advice_for_a_stack_keeps_the_entries_of_other_callers(void **state)
+static void the_advice_for_a_stack_keeps_the_entries_of_other_callers(void **)
 {
 	static const char *const names[] = { "shop_api", "shop_cron", "shop_db" };
 	struct md_service *v[ARRAY_SIZE(names)];
-	(void)state;
 
 	for (unsigned i = 0; i < ARRAY_SIZE(names); i++) {
 		v[i] = add_service(i + 1, names[i], "");

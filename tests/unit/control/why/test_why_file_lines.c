@@ -113,9 +113,8 @@ static const struct advice {
 
 /* ---- the deploy ---- */
 
-static const char *no_variable(void *arg, const char *name)
+static const char *no_variable(void *, const char *)
 {
-	(void)arg, (void)name;
 	return NULL;
 }
 
@@ -291,10 +290,9 @@ static bool does_what_it_says(const char *stack, const struct advice *a)
 	return false;
 }
 
-static void lines_change_nothing_else(void **state)
+static void lines_change_nothing_else(void **)
 {
 	unsigned wrong = 0;
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(advice); i++)
 		for (size_t k = 0; k < ARRAY_SIZE(stacks); k++)
 			wrong += !does_what_it_says(stacks[k], &advice[i]);
@@ -311,11 +309,10 @@ static bool is_applied(const char *flag)
 	return false;
 }
 
-static void each_flag_is_applied(void **state)
+static void each_flag_is_applied(void **)
 {
 	CLEAN_BUF struct buf source = { 0 };
 	unsigned rows = 0;
-	(void)state;
 	assert_int_equal(fs_read("control/why/file_lines.c", 1 << 20, &source, NULL), 0);
 
 	for (const char *p = buf_str(&source); (p = strstr(p, "\"--")); rows++) {

@@ -23,9 +23,8 @@ static struct md_task *add_checked(uint64_t slot, int exit_code, const char *out
 	return t;
 }
 
-static void replicas_beside_a_primary_are_no_alarm(void **state)
+static void replicas_beside_a_primary_are_no_alarm(void **)
 {
-	(void)state;
 	begin();
 	for (uint64_t slot = 1; slot <= 8; slot++)
 		add_checked(slot, 1, "replica", 100);
@@ -38,9 +37,8 @@ static void replicas_beside_a_primary_are_no_alarm(void **state)
 	assert_true(strs_has(&answer.traffic, "to web.9 on n1"));
 }
 
-static void no_ready_task_is_a_warning_after_the_start(void **state)
+static void no_ready_task_is_a_warning_after_the_start(void **)
 {
-	(void)state;
 	begin();
 	add_checked(1, 1, "warming up", 3);
 	expect("web", "info ready: no task is ready", "warming up");
@@ -51,17 +49,15 @@ static void no_ready_task_is_a_warning_after_the_start(void **state)
 	expect("web", "warning ready: no task is ready", "no quorum");
 }
 
-static void a_check_that_cannot_run_is_an_error_at_once(void **state)
+static void a_check_that_cannot_run_is_an_error_at_once(void **)
 {
-	(void)state;
 	begin();
 	add_checked(1, 127, "sh: is-primary: not found", 1);
 	expect("web", "error ready: the readiness check cannot run", "--label-add mesh.ready='COMMAND' web");
 }
 
-static void an_update_that_waits_for_long_is_a_warning(void **state)
+static void an_update_that_waits_for_long_is_a_warning(void **)
 {
-	(void)state;
 	for (int64_t age_s = 10; age_s <= 40; age_s += 30) {
 		begin();
 		web->spec.mode.replicated = XNEW(struct md_replicated);
@@ -75,9 +71,8 @@ static void an_update_that_waits_for_long_is_a_warning(void **state)
 	}
 }
 
-static void a_pod_is_ready_only_as_a_whole(void **state)
+static void a_pod_is_ready_only_as_a_whole(void **)
 {
-	(void)state;
 	begin();
 	smap_set(&add_checked(1, 1, "warming up", 100)->service_labels, MD_LABEL_POD, "site");
 	smap_set(&add_task(add_service(2, "proxy", ""), MD_TASK_RUNNING, 100)->service_labels, MD_LABEL_POD, "site");

@@ -3,7 +3,7 @@
 #include "control/why/file_lines.h"
 #include "tests/support/why_world.h"
 
-static void the_log_chooses_the_remedy(void **state)
+static void the_log_chooses_the_remedy(void **)
 {
 	static const struct {
 		const char *spec, *line, *remedy;
@@ -22,7 +22,6 @@ static void the_log_chooses_the_remedy(void **state)
 		{ "", "connect ECONNREFUSED 127.0.0.1:5432", "localhost, which in a task is the task itself" },
 		{ "", "open /etc/app;reboot: no such file", "--config-add 'source=CONFIG,target=/etc/app;reboot'" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		CLEAN_FREE char *log = xasprintf("'Log':['%s','a','b','c','d','e']", rows[i].line);
 		report(add_exit(add_service(1, "web", rows[i].spec), 1, 2), log);
@@ -32,9 +31,8 @@ static void the_log_chooses_the_remedy(void **state)
 	}
 }
 
-static void the_error_of_a_trace_chooses_the_remedy(void **state)
+static void the_error_of_a_trace_chooses_the_remedy(void **)
 {
-	(void)state;
 	report(add_exit(add_service(1, "web", ""), 139, 2),
 	       "'Log':['a','b'],'Errors':[{'Text':'JavaScript heap out of memory','Place':'a.js:1','Traced':true}]");
 	expect("web", "error crash: the program fails with exit code 139 (it has aborted",
@@ -45,9 +43,8 @@ static void the_error_of_a_trace_chooses_the_remedy(void **state)
 	expect("web", "error crash", "fix what the log says");
 }
 
-static void flags_behind_an_image_with_an_entrypoint(void **state)
+static void flags_behind_an_image_with_an_entrypoint(void **)
 {
-	(void)state;
 	web = add_service(1, "web",
 	                  "'ContainerSpec':{'Args':['--replicas','3','-e','A=b c','serve','-p','127.0.0.1:80']}");
 	report(add_exit(web, 2, 2), "'Entrypoint':['/start.sh'],'Log':['illegal option']");
@@ -58,9 +55,8 @@ static void flags_behind_an_image_with_an_entrypoint(void **state)
 	expect("web", "error crash", "");
 }
 
-static void a_program_that_an_entrypoint_misses(void **state)
+static void a_program_that_an_entrypoint_misses(void **)
 {
-	(void)state;
 	web = add_service(1, "web", "'ContainerSpec':{'Args':['ngnix','-t']}");
 	report(add_exit(web, 127, 2),
 	       "'Entrypoint':['/start.sh'],'Similar':'nginx','Log':['/start.sh: 47: exec: ngnix: not found']");
@@ -69,7 +65,7 @@ static void a_program_that_an_entrypoint_misses(void **state)
 	assert_null(strstr(assess("web"), "nginx"));
 }
 
-static void remedies_are_checked_against_spec_and_image(void **state)
+static void remedies_are_checked_against_spec_and_image(void **)
 {
 	static const struct {
 		const char *spec, *image, *line, *remedy, *never;
@@ -146,7 +142,6 @@ static void remedies_are_checked_against_spec_and_image(void **state)
 		  "--cap" },
 		{ "'Ulimits':[{'Name':'nofile','Soft':99999}]", "", "too many open files", "nofile=NUMBER", "65536" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		CLEAN_FREE char *spec = xasprintf("'ContainerSpec':{%s}", rows[i].spec);
 		CLEAN_FREE char *log = xasprintf("%s'Log':['%s','bye']", rows[i].image, rows[i].line);
@@ -156,7 +151,7 @@ static void remedies_are_checked_against_spec_and_image(void **state)
 	}
 }
 
-static void a_program_of_the_image_is_not_called_missing(void **state)
+static void a_program_of_the_image_is_not_called_missing(void **)
 {
 	static const char *const rows[][4] = {
 		{ "", "'Interpreter':'/bin/sh\\r',", "sh: /a/b: not found", "/a/b has Windows line ends" },
@@ -167,7 +162,6 @@ static void a_program_of_the_image_is_not_called_missing(void **state)
 		{ "{'Target':'/bin'}", "'Interpreter':'/bin/bash',", "sh: /a/b: not found",
 		  "interpreter or a library" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		CLEAN_FREE char *spec = xasprintf("'ContainerSpec':{'Mounts':[%s]}", rows[i][0]);
 		CLEAN_FREE char *log = xasprintf("'Program':'/a/b',%s'Log':['%s']", rows[i][1], rows[i][2]);
@@ -179,7 +173,7 @@ static void a_program_of_the_image_is_not_called_missing(void **state)
 	}
 }
 
-static void the_image_is_not_blamed_for_a_mounted_script(void **state)
+static void the_image_is_not_blamed_for_a_mounted_script(void **)
 {
 	static const char *const rows[][3] = {
 		{ "'Mounts':[{'Target':'/a'}]", "", "is not in the mount at /a, or cannot be run" },
@@ -187,7 +181,6 @@ static void the_image_is_not_blamed_for_a_mounted_script(void **state)
 		{ "'Mounts':[{'Target':'/a'}]", "'Program':'/a/b','Interpreter':'/bin/bash',", "the mount hides it" },
 		{ "'Configs':[{'ConfigName':'c','File':{'Name':'/a/b'}}]", "", "of the config c cannot be run" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		CLEAN_FREE char *spec = xasprintf("'ContainerSpec':{%s}", rows[i][0]);
 		CLEAN_FREE char *log = xasprintf("%s'Log':['sh: /a/b: not found']", rows[i][1]);
@@ -198,7 +191,7 @@ static void the_image_is_not_blamed_for_a_mounted_script(void **state)
 	}
 }
 
-static void another_entrypoint_keeps_the_arguments(void **state)
+static void another_entrypoint_keeps_the_arguments(void **)
 {
 	static const struct {
 		enum cause cause;
@@ -211,7 +204,6 @@ static void another_entrypoint_keeps_the_arguments(void **state)
 		{ CAUSE_NO_PROGRAM, "", "update --args 'run it' --entrypoint PROGRAM web" },
 		{ CAUSE_NO_PROGRAM, "'Args':['own']", "update --entrypoint PROGRAM web" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		CLEAN_FREE char *spec = xasprintf("'ContainerSpec':{%s}", rows[i].spec);
 		struct md_task *t = add_task(add_service(1, "web", spec), MD_TASK_FAILED, 2);
@@ -221,14 +213,13 @@ static void another_entrypoint_keeps_the_arguments(void **state)
 	}
 }
 
-static void a_mistyped_label_is_given_to_no_node(void **state)
+static void a_mistyped_label_is_given_to_no_node(void **)
 {
 	static const char *const rows[][3] = {
 		{ "teir==web", "n2 has the label tier=web", "meshctl" },
 		{ "tier==wbe", "n2 has the label tier=web", "meshctl" },
 		{ "tier==data", "--label-add tier=data NODE", "if that is meant" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		CLEAN_FREE char *spec = xasprintf("'Placement':{'Constraints':['node.labels.%s']}", rows[i][0]);
 		struct md_node *n = store_tx_edit(tx, STORE_NODE, id('n', 2));
@@ -241,9 +232,8 @@ static void a_mistyped_label_is_given_to_no_node(void **state)
 	}
 }
 
-static void no_empty_directory_is_advised_to_a_reader(void **state)
+static void no_empty_directory_is_advised_to_a_reader(void **)
 {
-	(void)state;
 	for (int reads = 0; reads < 2; reads++, anew()) {
 		CLEAN_FREE char *spec =
 			xasprintf("'ContainerSpec':{'Mounts':[{'Source':'/wwww','Target':'/a','ReadOnly':%s}]}",
@@ -257,9 +247,8 @@ static void no_empty_directory_is_advised_to_a_reader(void **state)
 	}
 }
 
-static void a_port_in_use_names_the_pod(void **state)
+static void a_port_in_use_names_the_pod(void **)
 {
-	(void)state;
 	web = add_service(1, "web", "");
 	smap_set(&web->spec.labels, "mesh.pod", "p");
 	smap_set(&add_service(2, "side", "")->spec.labels, "mesh.pod", "p");
@@ -291,18 +280,16 @@ static void a_complaint_of_the_runtime_names_what_is_at_fault(void **)
 	expect("web", "error capability", "--cap-drop CAP_BPF web");
 }
 
-static void the_words_of_a_check_do_not_make_it_late(void **state)
+static void the_words_of_a_check_do_not_make_it_late(void **)
 {
-	(void)state;
 	struct md_task *t = add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 100);
 	report(t, "'FailedChecks':3,'CheckCode':1,'CheckOutput':'the query exceeded timeout'");
 	expect("web", "warning health", "the query exceeded timeout");
 	assert_null(strstr(assess("web"), "--health-timeout"));
 }
 
-static void words_in_a_command_do_not_hide_that_it_changes_the_stack(void **state)
+static void words_in_a_command_do_not_hide_that_it_changes_the_stack(void **)
 {
-	(void)state;
 	web = add_service(1, "web", "'ContainerSpec':{'Args':['node','--force','--max-old-space-size=5']}");
 	smap_set(&web->spec.labels, "com.docker.stack.namespace", "shop");
 	report(add_exit(web, 134, 1), "'Log':['JavaScript heap out of memory']");
@@ -324,9 +311,8 @@ static const char *as_lines(const char *command)
 	return buf_str(&text);
 }
 
-static void advice_for_a_stack_is_lines_for_its_file(void **state)
+static void advice_for_a_stack_is_lines_for_its_file(void **)
 {
-	(void)state;
 	web = add_service(1, "shop_web", "'ContainerSpec':{'CapabilityDrop':['CAP_X']}");
 	smap_set(&web->spec.labels, "com.docker.stack.namespace", "shop");
 	add_service(2, "alone", "");
@@ -348,18 +334,16 @@ static void advice_for_a_stack_is_lines_for_its_file(void **state)
 	assert_string_equal(as_lines("update --user 1 alone"), "meshctl service update --user 1 alone");
 }
 
-static void a_name_in_a_reason_is_no_resource(void **state)
+static void a_name_in_a_reason_is_no_resource(void **)
 {
-	(void)state;
 	web = add_service(1, "web", "'Resources':{'Reservations':{'MemoryBytes':9000000000}}");
 	str_set(&((struct md_node *)store_tx_edit(tx, STORE_NODE, id('n', 2)))->description.hostname, "big-cpu");
 	add_task(web, MD_TASK_PENDING, 5)->status.err = xstrdup("no suitable node");
 	expect("web", "error placement", "with room|meshctl service update --reserve-memory SIZE web\n");
 }
 
-static void a_volume_named_like_a_word_of_the_error_is_not_blamed(void **state)
+static void a_volume_named_like_a_word_of_the_error_is_not_blamed(void **)
 {
-	(void)state;
 	web = add_service(
 		1, "web",
 		"'ContainerSpec':{'Mounts':[{'Source':'config','Target':'/c'},{'Source':'/f','Target':'/etc'}]}");
@@ -371,9 +355,8 @@ static void a_volume_named_like_a_word_of_the_error_is_not_blamed(void **state)
 	expect("web", "error mount", "--mount-rm /etc ");
 }
 
-static void a_drain_brings_no_old_failure_back(void **state)
+static void a_drain_brings_no_old_failure_back(void **)
 {
-	(void)state;
 	web = add_service(1, "web", "");
 	add_exit(web, 3, 400);
 	add_exit(web, 3, 300);
@@ -383,9 +366,8 @@ static void a_drain_brings_no_old_failure_back(void **state)
 	expect("web", "info crash", "was replaced");
 }
 
-static void a_crash_of_the_machine_is_none_of_the_program(void **state)
+static void a_crash_of_the_machine_is_none_of_the_program(void **)
 {
-	(void)state;
 	web = add_service(1, "web", "");
 	for (int64_t age_s = 20; age_s > 0; age_s -= 10) {
 		struct md_task *t = add_task(web, MD_TASK_FAILED, age_s);

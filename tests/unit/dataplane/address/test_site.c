@@ -46,9 +46,8 @@ static void assert_on(struct site s, const char *link, const char *via)
 	assert_memory_equal(&s.via, &own, sizeof(own));
 }
 
-static void test_the_narrowest_subnet_with_a_carrier(void **state)
+static void test_the_narrowest_subnet_with_a_carrier(void **)
 {
-	(void)state;
 	assert_on(find("192.0.2.50", true, NULL), "eth0", "192.0.2.11");
 	assert_on(find("192.0.2.50", false, NULL), "eth1", "192.0.2.21");
 	assert_on(find("10.1.0.50", true, NULL), "eth1", "10.1.0.1");
@@ -58,9 +57,8 @@ static void test_the_narrowest_subnet_with_a_carrier(void **state)
 	assert_false(find("198.51.100.50", true, NULL).ethernet);
 }
 
-static void test_addresses_that_no_link_can_have(void **state)
+static void test_addresses_that_no_link_can_have(void **)
 {
-	(void)state;
 	assert_int_equal(find("203.0.113.50", true, NULL).kind, SITE_OFF_LINK);
 	assert_int_equal(find("172.18.0.50", true, NULL).kind, SITE_OFF_LINK);
 	assert_int_equal(find("2001:db8:2::50", true, NULL).kind, SITE_OFF_LINK);
@@ -70,15 +68,14 @@ static void test_addresses_that_no_link_can_have(void **state)
 	assert_int_equal(find("10.1.0.255", true, NULL).kind, SITE_ON_LINK);
 }
 
-static void test_behind_nat_a_subnet_of_outside_nodes_is_another_network(void **state)
+static void test_behind_nat_a_subnet_of_outside_nodes_is_another_network(void **)
 {
-	(void)state;
 	assert_int_equal(find("192.0.2.50", true, "192.0.2.12").kind, SITE_LOOKALIKE);
 	assert_int_equal(find("192.0.2.11", true, "192.0.2.12").kind, SITE_LOOKALIKE);
 	assert_int_equal(find("192.0.2.50", true, "203.0.113.12").kind, SITE_ON_LINK);
 }
 
-static void test_only_our_route_marks_an_address(void **state)
+static void test_only_our_route_marks_an_address(void **)
 {
 	struct kern_route routes[] = { { HELD_LOOPBACK, ip("192.0.2.50"), 32, 77, .local = true },
 		                       { HELD_LOOPBACK, ip("192.0.2.51"), 32, 3, .local = true } };
@@ -86,7 +83,6 @@ static void test_only_our_route_marks_an_address(void **state)
 		                   { ETH0, ip("192.0.2.51"), 32 },
 		                   { ETH1, ip("192.0.2.50"), 24 } };
 	struct kern_addrs addrs = { all, ARRAY_SIZE(all) }, held = { 0 };
-	(void)state;
 	held_split(&(struct kern_routes){ routes, ARRAY_SIZE(routes) }, &addrs, &held);
 	assert_true(held.len == 1 && held.data[0].ifindex == ETH0 && held.data[0].ip.b[15] == 50);
 	assert_int_equal(addrs.len, 2);

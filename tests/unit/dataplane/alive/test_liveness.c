@@ -64,9 +64,8 @@ static int64_t until_noticed(struct world *w, bool cut)
 	return w->changed_at - began;
 }
 
-static void test_a_cut_is_noticed_in_a_quarter_second(void **state)
+static void test_a_cut_is_noticed_in_a_quarter_second(void **)
 {
-	(void)state;
 	for (int64_t offset = 0; offset < LIVENESS_ROUND_NS; offset += MS) {
 		struct world w = world(MS);
 		w.l.phase = 30 * MS;
@@ -77,10 +76,9 @@ static void test_a_cut_is_noticed_in_a_quarter_second(void **state)
 	}
 }
 
-static void test_only_a_long_silence_loses_a_node(void **state)
+static void test_only_a_long_silence_loses_a_node(void **)
 {
 	struct world w = world(MS);
-	(void)state;
 	for (int i = 0; i < 5; i++) {
 		w.cut = false;
 		run(&w, 300 * MS);
@@ -95,10 +93,9 @@ static void test_only_a_long_silence_loses_a_node(void **state)
 	vec_fini(&w.flights);
 }
 
-static void test_ten_probes_a_second(void **state)
+static void test_ten_probes_a_second(void **)
 {
 	struct world w = world(MS);
-	(void)state;
 	run(&w, 10 * NS_PER_SEC);
 	assert_int_equal(w.probes, 100);
 	w.cut = true;
@@ -107,10 +104,9 @@ static void test_ten_probes_a_second(void **state)
 	vec_fini(&w.flights);
 }
 
-static void test_long_round_trips(void **state)
+static void test_long_round_trips(void **)
 {
 	static const int64_t rtts[] = { 20 * MS, 80 * MS, 300 * MS, 900 * MS };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rtts); i++) {
 		struct world w = world(rtts[i]);
 		run(&w, 10 * NS_PER_SEC);
@@ -122,10 +118,9 @@ static void test_long_round_trips(void **state)
 	}
 }
 
-static void test_a_node_that_never_answers(void **state)
+static void test_a_node_that_never_answers(void **)
 {
 	struct world w = world(MS);
-	(void)state;
 	assert_int_equal(until_noticed(&w, true), LIVENESS_FIRST_NS + (LIVENESS_TRIES - 1) * LIVENESS_ROUND_NS);
 	assert_false(w.l.answered);
 	assert_true(until_noticed(&w, false) <= 101 * MS);
@@ -134,20 +129,18 @@ static void test_a_node_that_never_answers(void **state)
 	vec_fini(&w.flights);
 }
 
-static void test_some_loss_is_no_silence(void **state)
+static void test_some_loss_is_no_silence(void **)
 {
 	struct world w = world(MS);
-	(void)state;
 	w.loss = 5;
 	run(&w, 600 * NS_PER_SEC);
 	assert_int_equal(w.silences, 0);
 	vec_fini(&w.flights);
 }
 
-static void test_a_prober_that_does_not_run(void **state)
+static void test_a_prober_that_does_not_run(void **)
 {
 	struct world w = world(MS);
-	(void)state;
 	for (int i = 0; i < 2000; i++) {
 		run(&w, (int64_t)mesh_rng_below(&w.rng, 150) * MS + STEP);
 		w.now += (int64_t)mesh_rng_below(&w.rng, 3000) * MS;
@@ -157,10 +150,9 @@ static void test_a_prober_that_does_not_run(void **state)
 }
 
 /* Four probes are lost, and the machine stands still with the answer to the fifth in its network card. */
-static void test_a_machine_that_stands_still(void **state)
+static void test_a_machine_that_stands_still(void **)
 {
 	struct world w = world(MS);
-	(void)state;
 	run(&w, NS_PER_SEC);
 	for (w.cut = true; w.l.unanswered < LIVENESS_TRIES;)
 		run(&w, STEP);
@@ -171,10 +163,9 @@ static void test_a_machine_that_stands_still(void **state)
 	vec_fini(&w.flights);
 }
 
-static void test_a_prober_that_is_always_late_decides_too(void **state)
+static void test_a_prober_that_is_always_late_decides_too(void **)
 {
 	struct world w = world(MS);
-	(void)state;
 	run(&w, NS_PER_SEC);
 	w.cut = true;
 	for (int i = 0; i < LIVENESS_TRIES + 2; i++, w.now += NS_PER_SEC)
@@ -183,10 +174,9 @@ static void test_a_prober_that_is_always_late_decides_too(void **state)
 	vec_fini(&w.flights);
 }
 
-static void test_probes_that_do_not_leave_prove_nothing(void **state)
+static void test_probes_that_do_not_leave_prove_nothing(void **)
 {
 	struct world w = world(MS);
-	(void)state;
 	run(&w, NS_PER_SEC);
 	w.refused = true;
 	run(&w, 10 * NS_PER_SEC);
@@ -194,10 +184,9 @@ static void test_probes_that_do_not_leave_prove_nothing(void **state)
 	vec_fini(&w.flights);
 }
 
-static void test_a_flapping_link_must_hold_longer(void **state)
+static void test_a_flapping_link_must_hold_longer(void **)
 {
 	struct world w = world(MS);
-	(void)state;
 	run(&w, NS_PER_SEC);
 	for (int i = 0; i < 7; i++) {
 		int64_t hold = i < 4 ? LIVENESS_HOLD_NS << i : LIVENESS_HOLD_MAX_NS;

@@ -55,9 +55,8 @@ static char *rdata_text(const ldns_pkt *p, size_t i)
 
 /* ---- queries ------------------------------------------------------------------------------------- */
 
-static void test_query_fields(void **state)
+static void test_query_fields(void **)
 {
-	(void)state;
 	uint8_t *q;
 	struct dns_query dq;
 	struct ask a = { "WeB.Blue.", LDNS_RR_TYPE_AAAA, 1400 };
@@ -81,9 +80,8 @@ static void test_query_fields(void **state)
 	free(q);
 }
 
-static void test_query_odd_names(void **state)
+static void test_query_odd_names(void **)
 {
-	(void)state;
 	struct dns_query dq;
 	/*
 	 * Refused: a compression pointer in a question, a label of 64 bytes, two questions, a dot inside a label.
@@ -112,9 +110,8 @@ static void test_query_odd_names(void **state)
 	assert_int_equal(dns_query_parse(m, sizeof(m), &dq), DNS_FORMERR);
 }
 
-static void test_query_bad_edns(void **state)
+static void test_query_bad_edns(void **)
 {
-	(void)state;
 	uint8_t *q, out[512];
 	struct dns_query dq;
 	struct ask a = { "a.", LDNS_RR_TYPE_A, 100 };
@@ -134,9 +131,8 @@ static void test_query_bad_edns(void **state)
 
 /* ---- answers ------------------------------------------------------------------------------------- */
 
-static void test_answer_addresses(void **state)
+static void test_answer_addresses(void **)
 {
-	(void)state;
 	struct ip_addr ips[3] = { ip_of("10.0.1.5"), ip_of("10.0.1.6"), ip_of("fd00::7") };
 	struct dns_found f = { .ips = ips, .n = 3 };
 	struct ask a = { "WEB.", LDNS_RR_TYPE_A, 0 };
@@ -168,9 +164,8 @@ static void test_answer_addresses(void **state)
 	ldns_pkt_free(p);
 }
 
-static void test_answer_ptr_and_edns(void **state)
+static void test_answer_ptr_and_edns(void **)
 {
-	(void)state;
 	struct dns_found f = { .ptr = "web.1.abc.blue" };
 	struct ask a = { "5.1.0.10.in-addr.arpa.", LDNS_RR_TYPE_PTR, 1232 };
 	ldns_pkt *p = answer(&a, &f, 0, 1232, 0);
@@ -181,9 +176,8 @@ static void test_answer_ptr_and_edns(void **state)
 	ldns_pkt_free(p);
 }
 
-static void test_answer_truncates(void **state)
+static void test_answer_truncates(void **)
 {
-	(void)state;
 	struct ip_addr ips[200];
 	for (unsigned i = 0; i < 200; i++) {
 		ips[i] = ip_of("10.0.0.0");
@@ -204,9 +198,8 @@ static void test_answer_truncates(void **state)
 	}
 }
 
-static void test_reverse_names(void **state)
+static void test_reverse_names(void **)
 {
-	(void)state;
 	struct ip_addr got, want = ip_of("10.0.1.5");
 	assert_true(dns_reverse_parse("5.1.0.10.in-addr.arpa", &got));
 	assert_memory_equal(&got, &want, sizeof(want));
@@ -259,9 +252,8 @@ static void parse_ask(const struct ask *a, struct dns_query *q)
 	free(bytes);
 }
 
-static void test_response(void **state)
+static void test_response(void **)
 {
-	(void)state;
 	struct ask a = { "www.example.org.", LDNS_RR_TYPE_A, 0 };
 	static const char *const rrs[] = { "www.example.org. 300 IN CNAME web.example.org.",
 		                           "web.example.org. 60 IN A 192.0.2.1", NULL };
@@ -310,9 +302,8 @@ static void test_response(void **state)
 	free(m);
 }
 
-static void test_cache(void **state)
+static void test_cache(void **)
 {
-	(void)state;
 	struct dns_cache *c = dns_cache_new();
 	struct ask a = { "www.example.org.", LDNS_RR_TYPE_A, 0 };
 	static const char *const rrs[] = { "www.example.org. 60 IN A 192.0.2.1", NULL };
@@ -412,9 +403,8 @@ static void expect(struct dns_zone *z, const char *name, const char *want)
 	assert_string_equal(got, want ? want : "");
 }
 
-static void test_zone(void **state)
+static void test_zone(void **)
 {
-	(void)state;
 	struct dns_zone *z = blue_zone();
 	expect(z, "web", "10.0.1.2");
 	expect(z, "www", "10.0.1.2");
@@ -445,7 +435,7 @@ static void test_zone(void **state)
 	dns_zone_free(z);
 }
 
-static void test_the_own_stack_goes_first(void **state)
+static void test_the_own_stack_goes_first(void **)
 {
 	char api[] = "api", prod[] = "prod", test[] = "test", *aliases[] = { api }, text[IP_ADDR_TEXT_MAX];
 	struct dp_network net = { .name = (char *)"proxy", .subnet = (char *)"10.0.0.0/16" };
@@ -469,7 +459,6 @@ static void test_the_own_stack_goes_first(void **state)
 		{ 0, 1, { "b" }, "tasks.api", 0, "" },         { 0, 1, { "" }, "api", 2, "10.0.1.2" },
 		{ 1, 2, { "b" }, "api", 1, "10.0.1.3" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(asks); i++) {
 		struct dns_found f;
 		assert_int_equal(dns_lookup_from(z + asks[i].zone, asks[i].zones, &asks[i].caller, asks[i].name, &f),
@@ -481,7 +470,7 @@ static void test_the_own_stack_goes_first(void **state)
 		dns_zone_free(z[i]);
 }
 
-static void test_names_over_ipv6(void **state)
+static void test_names_over_ipv6(void **)
 {
 	char blue[] = "blue", subnet[] = "10.0.1.0/24", subnet6[] = "fd00:1::/64", name[] = "web", addr[] = "10.0.1.2";
 	struct dp_network net = { .name = blue, .subnet = subnet, .subnet6 = subnet6 };
@@ -490,7 +479,6 @@ static void test_names_over_ipv6(void **state)
 	struct ask a = { "web.", LDNS_RR_TYPE_AAAA, 0 };
 	struct dns_found f;
 	struct ip_addr vip = ip_of("fd00:1::a00:102"), other = ip_of("fd00:1::a00:163"), far = ip_of("fd00:2::a00:102");
-	(void)state;
 	mesh_id_set(web.id.s, "web");
 	struct dns_zone *z = dns_zone_new(&(struct dns_zone_in){ &net, s, 1 });
 	assert_int_equal(dns_lookup(&z, 1, "web", &f), DNS_FOUND);
@@ -568,9 +556,8 @@ static void test_first_members(void **state)
 	dns_zone_free(z);
 }
 
-static void test_resolv_conf(void **state)
+static void test_resolv_conf(void **)
 {
-	(void)state;
 	struct dns_upstreams u;
 	dns_resolv_conf_parse("# comment\nsearch a b\nnameserver 10.1.1.1\nnameserver\tfd00::1 \nnameserver bad\n"
 	                      "nameserverx 1.1.1.1\nnameserver 10.1.1.2\r\nnameserver 10.1.1.3",
@@ -622,9 +609,8 @@ static void expect_targets(const char *const *rdata, const size_t *sizes, size_t
 }
 
 /* In these answers, "shop.test" begins at 15, and the data of the first record at 42. */
-static void test_targets_of_cnames(void **state)
+static void test_targets_of_cnames(void **)
 {
-	(void)state;
 	expect_targets((const char *[]){ "\3RDS\xc0\x0f", "\1x\xc0\x2a" }, (size_t[]){ 6, 4 }, 2,
 	               "[rds.shop.test][x.rds.shop.test]");
 	expect_targets((const char *[]){ "\3x.y\0", "\1z\0" }, (size_t[]){ 5, 3 }, 2, "[][z]");

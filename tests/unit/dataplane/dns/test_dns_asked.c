@@ -25,9 +25,8 @@ static void note(struct dns_asked *all, const service_id *service, unsigned i, c
 	dns_asked_note(all, service, &addr, name, now_s);
 }
 
-static void count(void *n, const char *name, const struct ip_addr *addr, uint32_t at_s)
+static void count(void *n, const char *, const struct ip_addr *, uint32_t)
 {
-	(void)name, (void)addr, (void)at_s;
 	++*(size_t *)n;
 }
 
@@ -38,10 +37,9 @@ static size_t entries_of(const struct dns_asked *all, const service_id *service)
 	return n;
 }
 
-static void each_service_has_the_names_of_an_address(void **state)
+static void each_service_has_the_names_of_an_address(void **)
 {
 	CLEAN_FREE struct dns_asked *all = XNEW(struct dns_asked);
-	(void)state;
 	note(all, &web, 1, "a-longer-name.test", 1);
 	note(all, &web, 1, "b.test", 2);
 	note(all, &db, 2, "c.test", 3);
@@ -59,10 +57,9 @@ static void each_service_has_the_names_of_an_address(void **state)
 	assert_int_equal(names, 2);
 }
 
-static void the_oldest_entries_make_room(void **state)
+static void the_oldest_entries_make_room(void **)
 {
 	CLEAN_FREE struct dns_asked *all = XNEW(struct dns_asked);
-	(void)state;
 	for (unsigned i = 0; i < 65536; i++)
 		note(all, &web, i, "s3.test", i + 1);
 	assert_int_equal(entries_of(all, &web), DNS_ASKED_SETS * DNS_ASKED_WAYS);
@@ -71,10 +68,9 @@ static void the_oldest_entries_make_room(void **state)
 		assert_string_equal(name_of(all, &web, i), "s3.test");
 }
 
-static void only_host_names_come_out(void **state)
+static void only_host_names_come_out(void **)
 {
 	CLEAN_FREE struct dns_asked *all = XNEW(struct dns_asked);
-	(void)state;
 	note(all, &web, 1, "$(reboot).test", 1);
 	note(all, &web, 2, "\033[2J", 1);
 	assert_string_equal(name_of(all, &web, 1), "");

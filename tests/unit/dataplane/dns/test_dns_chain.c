@@ -50,9 +50,8 @@ static void expect_chain(size_t n, const char *names, const char *addresses)
 	assert_string_equal(buf_str(&got_addrs), addresses);
 }
 
-static void test_only_the_end_of_the_chain_counts(void **state)
+static void test_only_the_end_of_the_chain_counts(void **)
 {
-	(void)state;
 	expect_chain(ANSWER("evil.test", DNS_A, "evil.test. CNAME api.pay.test.", "api.pay.test. A 192.0.2.1",
 	                    "evil.test. A 192.0.2.66", "other.test. A 192.0.2.67", "+api.pay.test. A 192.0.2.68"),
 	             "evil.test api.pay.test", "192.0.2.1");
@@ -60,33 +59,29 @@ static void test_only_the_end_of_the_chain_counts(void **state)
 	             "evil.test", "192.0.2.66");
 }
 
-static void test_the_records_may_have_any_order(void **state)
+static void test_the_records_may_have_any_order(void **)
 {
-	(void)state;
 	expect_chain(ANSWER("a.test", DNS_AAAA, "C.test. AAAA 2001:db8::1", "b.test. CNAME c.test.",
 	                    "a.test. CNAME b.test."),
 	             "a.test b.test c.test", "2001:db8::1");
 }
 
-static void test_a_circle_leads_to_no_address(void **state)
+static void test_a_circle_leads_to_no_address(void **)
 {
-	(void)state;
 	size_t n = ANSWER("a.test", DNS_A, "a.test. CNAME b.test.", "b.test. CNAME a.test.", "a.test. A 192.0.2.1");
 	CLEAN_CHAIN struct dns_chain c = dns_chain_of(msg, n, &q);
 	assert_int_equal(c.addrs.len, 0);
 }
 
-static void test_the_addresses_beside_srv_records_count(void **state)
+static void test_the_addresses_beside_srv_records_count(void **)
 {
-	(void)state;
 	expect_chain(ANSWER("_db._tcp.shop.test", DNS_SRV, "_db._tcp.shop.test. SRV 0 0 5432 db1.cloud.test.",
 	                    "+db1.cloud.test. A 192.0.2.1", "+other.test. A 192.0.2.66"),
 	             "_db._tcp.shop.test", "192.0.2.1");
 }
 
-static void test_a_target_stands_for_a_name_of_one_service_until_its_time(void **state)
+static void test_a_target_stands_for_a_name_of_one_service_until_its_time(void **)
 {
-	(void)state;
 	CLEAN_FREE struct dns_targets *all = XNEW(struct dns_targets);
 	CLEAN_STRS struct str_list names = { 0 };
 	const service_id pay = { "pay" }, other = { "other" };
@@ -100,9 +95,8 @@ static void test_a_target_stands_for_a_name_of_one_service_until_its_time(void *
 	assert_string_equal(names.v[0], "api.pay.test");
 }
 
-static void test_a_cut_answer_keeps_whole_records(void **state)
+static void test_a_cut_answer_keeps_whole_records(void **)
 {
-	(void)state;
 	size_t n = ANSWER("a.test", DNS_A, "a.test. A 192.0.2.1", "a.test. A 192.0.2.2", "+b.test. A 192.0.2.3");
 
 	n = dns_cut(&q, msg, n, n - 1);

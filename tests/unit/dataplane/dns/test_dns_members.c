@@ -10,7 +10,7 @@ static struct dp_endpoint tasks[2];
 static struct dp_member members[2];
 static struct dns_zone_in in;
 
-static int set_up(void **state)
+static int set_up(void **)
 {
 	static const struct dp_network net = { .name = (char *)"blue",
 		                               .subnet = (char *)"10.0.1.0/24",
@@ -20,7 +20,6 @@ static int set_up(void **state)
 	static const struct dp_member *const all_members[] = { &members[0], &members[1] };
 	static char *aliases[] = { (char *)"Store" };
 
-	(void)state;
 	db = (struct dp_service){ .id = { "db" },
 		                  .name = (char *)"db",
 		                  .vip = (char *)"10.0.1.2",
@@ -77,12 +76,11 @@ static void expect_reverse(struct ip_addr ip, const char *want)
 	dns_zone_free(z);
 }
 
-static void test_a_hostname_leads_to_started_tasks(void **state)
+static void test_a_hostname_leads_to_started_tasks(void **)
 {
 	CLEAN_MAP struct map attached = { 0 };
 	struct dp_endpoint *next = add_task(&app, "front", "10.0.1.6");
 
-	(void)state;
 	expect(&db, "front", ""); /* The name exists, so no outside server is asked for it. */
 
 	struct dp_endpoint *old = add_task(&app, "Front", "10.0.1.5");
@@ -97,11 +95,10 @@ static void test_a_hostname_leads_to_started_tasks(void **state)
 	in.attached = NULL;
 }
 
-static void test_a_member_has_its_name_without_a_task(void **state)
+static void test_a_member_has_its_name_without_a_task(void **)
 {
 	const struct ip_addr net6 = ip_of("fd00:1::"), second = ip_of("10.0.1.6");
 
-	(void)state;
 	add_member("db-1", "10.0.1.5");
 	add_member("db-2", "10.0.1.6");
 	add_task(&db, "db-1", "10.0.1.5");
@@ -114,9 +111,8 @@ static void test_a_member_has_its_name_without_a_task(void **state)
 	expect_reverse(ip_addr_in6(&net6, &second), "db-2");
 }
 
-static void test_all_running_members_are_listed(void **state)
+static void test_all_running_members_are_listed(void **)
 {
-	(void)state;
 	add_task(&db, "db-1", "10.0.1.5")->state = DP_SERVING;
 	struct dp_endpoint *late = add_task(&db, "db-2", "10.0.1.6");
 	expect(&app, "tasks.db", "10.0.1.5");
@@ -130,9 +126,8 @@ static void test_all_running_members_are_listed(void **state)
 	expect(&app, "db", "10.0.1.5");
 }
 
-static void test_a_service_leads_to_its_only_member(void **state)
+static void test_a_service_leads_to_its_only_member(void **)
 {
-	(void)state;
 	add_member("db-1", "10.0.1.5");
 	db.direct = DP_DIRECT_ALL;
 	expect(&app, "db", "10.0.1.5");
@@ -151,9 +146,8 @@ static void test_a_service_leads_to_its_only_member(void **state)
 	expect(&queue, "db", "10.0.1.2");
 }
 
-static void test_a_member_takes_only_names_of_its_own_service(void **state)
+static void test_a_member_takes_only_names_of_its_own_service(void **)
 {
-	(void)state;
 	add_member("store", "10.0.1.5");
 	add_member("app", "10.0.1.6");
 

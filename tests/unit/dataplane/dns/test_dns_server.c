@@ -193,9 +193,8 @@ static void serve(const char *nameserver, const char *network)
 	dns_server_set_task(w.s, &t, -1, -1);
 }
 
-static void on_lost(void *arg, const char *name, const char *reason)
+static void on_lost(void *, const char *name, const char *reason)
 {
-	(void)arg;
 	snprintf(w.reason, sizeof(w.reason), "%s: %s", name, reason);
 	w.lost++;
 }
@@ -229,9 +228,8 @@ static pid_t stop_resolver(void)
 
 /* ---- tests --------------------------------------------------------------------------------------- */
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	struct sockaddr_in up;
 	int udp, tcp;
 	bound_pair(&udp, &tcp, &w.at);
@@ -262,9 +260,8 @@ static int setup(void **state)
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	dns_server_stop(w.s);
 	close(w.client);
 	close(w.up_udp);
@@ -273,9 +270,8 @@ static int teardown(void **state)
 	return 0;
 }
 
-static void test_name(void **state)
+static void test_name(void **)
 {
-	(void)state;
 	struct reply r = ask(7, "web");
 	assert_int_equal(r.rcode, 0);
 	assert_string_equal(r.ip, "10.0.1.2");
@@ -288,9 +284,8 @@ static void test_name(void **state)
 	}
 }
 
-static void test_links(void **state)
+static void test_links(void **)
 {
-	(void)state;
 	struct str_pair pairs[] = { { (char *)"db", (char *)"web" }, { (char *)"cache", (char *)"web" } };
 	struct dns_task t = task_on("blue", NULL);
 	t.links = &(struct str_map){ pairs, 2 };
@@ -300,9 +295,8 @@ static void test_links(void **state)
 	serve(w.up, "blue");
 }
 
-static void test_forward_and_cache(void **state)
+static void test_forward_and_cache(void **)
 {
-	(void)state;
 	uint8_t m[600];
 	struct reply r;
 	send_query(21, "www.example.org");
@@ -356,9 +350,8 @@ static bool ends_with_own_opt(const uint8_t *m, size_t n)
 	return m[11] == 1 && memcmp(m + n - sizeof(own), own, sizeof(own)) == 0;
 }
 
-static void test_options_stay_between_two_ends(void **state)
+static void test_options_stay_between_two_ends(void **)
 {
-	(void)state;
 	uint8_t m[600], up[600];
 	struct reply r;
 	size_t q = make_query(m, 25, "Opt.Example.org", DNS_A), n = put_cookie(m, q, 0xc1);
@@ -385,9 +378,8 @@ static void test_options_stay_between_two_ends(void **state)
 }
 
 /* After a refusal or failure the next server is asked. One that does not know OPT records is asked again without. */
-static void test_refusals_are_followed_by_the_next(void **state)
+static void test_refusals_are_followed_by_the_next(void **)
 {
-	(void)state;
 	static const int refusals[] = { DNS_REFUSED, DNS_SERVFAIL, DNS_NOTIMP };
 	char *v[] = { w.up, w.up };
 	struct str_list two = { v, 2 };
@@ -438,9 +430,8 @@ static void test_refusals_are_followed_by_the_next(void **state)
 	assert_in_range((clock_mono_ns() - start) / NS_PER_MS, 0, 1900); /* no timeout was waited for */
 }
 
-static void test_many_at_once_in_any_order(void **state)
+static void test_many_at_once_in_any_order(void **)
 {
-	(void)state;
 	struct asked a[20];
 	uint8_t m[600];
 	struct reply r;
@@ -469,9 +460,8 @@ static void test_many_at_once_in_any_order(void **state)
 		assert_true(seen[i]);
 }
 
-static void test_retry_then_answer(void **state)
+static void test_retry_then_answer(void **)
 {
-	(void)state;
 	uint8_t m[600];
 	struct reply r;
 	send_query(31, "slow.example.org");
@@ -485,9 +475,8 @@ static void test_retry_then_answer(void **state)
 	assert_string_equal(r.ip, "192.0.2.5");
 }
 
-static void test_nobody_answers(void **state)
+static void test_nobody_answers(void **)
 {
-	(void)state;
 	uint64_t before = dns_server_count(w.s, DNS_N_TIMEOUTS);
 	int64_t start = clock_mono_ns();
 	struct reply r = ask(41, "dead.example.org");
@@ -515,9 +504,8 @@ static void write_conf(const char *nameserver, int64_t mtime)
 	assert_int_equal(utimensat(AT_FDCWD, w.conf, ts, 0), 0);
 }
 
-static void test_host_resolv_conf(void **state)
+static void test_host_resolv_conf(void **)
 {
-	(void)state;
 	uint8_t m[600];
 	struct reply r;
 	write_conf(w.up, 1000);
@@ -547,9 +535,8 @@ static void test_host_resolv_conf(void **state)
 	serve(w.up, "blue");
 }
 
-static void test_internal_only(void **state)
+static void test_internal_only(void **)
 {
-	(void)state;
 	write_conf(w.up, 3000);
 	serve(NULL, "inner");
 	dns_server_set_zone(w.s, "inner", make_zone("10.0.1.3", true));
@@ -576,9 +563,8 @@ static void recv_all(int fd, void *p, size_t n)
 	assert_int_equal(recv(fd, p, n, MSG_WAITALL), n);
 }
 
-static void test_tcp(void **state)
+static void test_tcp(void **)
 {
-	(void)state;
 	uint8_t m[1100], head[2];
 	int fd = dial_tcp();
 	/* Two questions at once; the second arrives in two parts. */
@@ -625,9 +611,8 @@ static void test_tcp(void **state)
 }
 
 /* There are more of them than the resolver asks sockets for at once. */
-static void test_burst_of_forwards(void **state)
+static void test_burst_of_forwards(void **)
 {
-	(void)state;
 	uint8_t m[600];
 	struct reply r;
 	static bool ports[65536];
@@ -660,9 +645,8 @@ static void expect_answers(unsigned n, const char *ip)
 	}
 }
 
-static void test_killed_resolver_loses_no_queued_question(void **state)
+static void test_killed_resolver_loses_no_queued_question(void **)
 {
-	(void)state;
 	CLEAN_FREE struct dns_unknowns *unknown = XNEW(struct dns_unknowns);
 	serve("127.0.0.1#1", "blue");
 	assert_int_equal(ask(1, "nobody").rcode, DNS_SERVFAIL);
@@ -695,9 +679,8 @@ static void change_much(const char *vip)
 	send_query(0, "web");
 }
 
-static void test_slow_resolver_answers_with_the_newest_names(void **state)
+static void test_slow_resolver_answers_with_the_newest_names(void **)
 {
-	(void)state;
 	pid_t pid = stop_resolver();
 	change_much("10.0.1.10");
 	assert_int_equal(kill(pid, SIGCONT), 0);
@@ -705,9 +688,8 @@ static void test_slow_resolver_answers_with_the_newest_names(void **state)
 	assert_int_equal(resolver_pid(), pid);
 }
 
-static void test_hung_resolver_is_replaced(void **state)
+static void test_hung_resolver_is_replaced(void **)
 {
-	(void)state;
 	stop_resolver();
 	change_much("10.0.1.11");
 	assert_int_equal(w.lost, 1); /* no change has waited for its end */
@@ -716,9 +698,8 @@ static void test_hung_resolver_is_replaced(void **state)
 	assert_string_equal(w.reason, "mesh-dns: it did not answer for 5 seconds");
 }
 
-static void test_udp_answer_too_big(void **state)
+static void test_udp_answer_too_big(void **)
 {
-	(void)state;
 	uint8_t m[2000];
 	struct reply r;
 	send_query(81, "wide.example.org");
@@ -739,9 +720,8 @@ static void test_udp_answer_too_big(void **state)
 }
 
 /* The server has room for 1232 bytes over UDP, and the client for 4096. */
-static void test_a_client_with_room_gets_a_large_answer(void **state)
+static void test_a_client_with_room_gets_a_large_answer(void **)
 {
-	(void)state;
 	uint8_t m[DNS_UDP_MAX], head[2];
 	struct reply r;
 	size_t q = make_query(m, 83, "large.example.org", DNS_A), n = put_cookie(m, q, 1);
@@ -786,9 +766,8 @@ static bool asks_first(int first, const char *name)
 	return asked;
 }
 
-static void test_a_dead_server_loses_its_turn_until_it_answers(void **state)
+static void test_a_dead_server_loses_its_turn_until_it_answers(void **)
 {
-	(void)state;
 	struct sockaddr_in at = { 0 };
 	CLEAN_CLOSE int first = bound(SOCK_DGRAM, &at);
 	CLEAN_FREE char *address = xasprintf("127.0.0.1#%u", ntohs(at.sin_port));
@@ -814,9 +793,8 @@ static void test_a_dead_server_loses_its_turn_until_it_answers(void **state)
 	serve(w.up, "blue");
 }
 
-static void test_garbage(void **state)
+static void test_garbage(void **)
 {
-	(void)state;
 	uint8_t m[64];
 	memset(m, 0xff, sizeof(m));
 	assert_int_equal(send(w.client, m, 5, 0), 5);
@@ -837,9 +815,8 @@ static void test_garbage(void **state)
 	close(fd);
 }
 
-static void test_del_closes(void **state)
+static void test_del_closes(void **)
 {
-	(void)state;
 	int fd = dial_tcp();
 	send_query(95, "pending.example.org"); /* open when the task ends */
 	(void)upstream_read();

@@ -212,15 +212,13 @@ static void be_the_resolver(void)
 static struct dns_server *server;
 static int heard[2]; /* a message for each service that is woken, and for each resolver that is lost */
 
-static void on_wake(void *arg, const service_id *service)
+static void on_wake(void *, const service_id *service)
 {
-	(void)arg;
 	(void)send(heard[1], service->s, strlen(service->s), 0);
 }
 
-static void on_lost(void *arg, const char *name, const char *reason)
+static void on_lost(void *, const char *, const char *reason)
 {
-	(void)arg, (void)name;
 	(void)send(heard[1], reason, strlen(reason), 0);
 }
 
@@ -273,9 +271,8 @@ static void expect_end(const char *part, const char *reason)
 	end();
 }
 
-static void test_malformed_messages_end_it(void **state)
+static void test_malformed_messages_end_it(void **)
 {
-	(void)state;
 	static const char *const parts[] = { "long", "endless", "kind", "short", "addresses", "blank" };
 	for (size_t i = 0; i < ARRAY_SIZE(parts); i++)
 		expect_end(parts[i], "it sent a malformed message");
@@ -283,17 +280,15 @@ static void test_malformed_messages_end_it(void **state)
 	expect_end("hasty", "it did not wait for the daemon's reply");
 }
 
-static bool on_grant(void *arg, const service_id *service, const struct dns_grant *answer, uint32_t age_s)
+static bool on_grant(void *arg, const service_id *service, const struct dns_grant *, uint32_t)
 {
-	(void)answer, (void)age_s;
 	on_wake(arg, service);
 	return true;
 }
 
 /* A task that the daemon does not know gets its reply without a granter. */
-static void test_a_grant_is_for_the_service_that_the_daemon_knows(void **state)
+static void test_a_grant_is_for_the_service_that_the_daemon_knows(void **)
 {
-	(void)state;
 	begin("grant");
 	expect("asleep");
 	dns_server_set_granter(server, on_grant, NULL);
@@ -302,9 +297,8 @@ static void test_a_grant_is_for_the_service_that_the_daemon_knows(void **state)
 }
 
 /* In an upgrade, the verifier delays the granter for seconds. */
-static void test_an_answer_leaves_before_a_late_granter_and_is_granted_then(void **state)
+static void test_an_answer_leaves_before_a_late_granter_and_is_granted_then(void **)
 {
-	(void)state;
 	begin("late");
 	expect("asleep");
 	dns_server_set_granter(server, on_grant, NULL);
@@ -312,9 +306,8 @@ static void test_an_answer_leaves_before_a_late_granter_and_is_granted_then(void
 	end();
 }
 
-static void test_it_cannot_hoard_ports(void **state)
+static void test_it_cannot_hoard_ports(void **)
 {
-	(void)state;
 	struct rlimit files;
 	assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
 	files.rlim_cur = files.rlim_max;
@@ -323,9 +316,8 @@ static void test_it_cannot_hoard_ports(void **state)
 	expect_end("hoard", "it kept too many sockets");
 }
 
-static void test_it_wakes_only_what_sleeps(void **state)
+static void test_it_wakes_only_what_sleeps(void **)
 {
-	(void)state;
 	begin("wake");
 	expect("asleep");
 	end();
@@ -339,9 +331,8 @@ static void remove_task(const char *part)
 	dns_server_settle(server);
 }
 
-static void test_it_cannot_keep_a_namespace(void **state)
+static void test_it_cannot_keep_a_namespace(void **)
 {
-	(void)state;
 	static const char *const parts[] = { "keep", "map" };
 	for (size_t i = 0; i < ARRAY_SIZE(parts); i++) {
 		remove_task(parts[i]);
@@ -363,9 +354,8 @@ static int bound(int type, uint16_t port)
 	return fd;
 }
 
-static void test_it_reaches_only_upstream_resolvers(void **state)
+static void test_it_reaches_only_upstream_resolvers(void **)
 {
-	(void)state;
 	char got[8];
 	CLEAN_CLOSE int upstream = bound(SOCK_DGRAM, UPSTREAM_PORT);
 	CLEAN_CLOSE int udp = bound(SOCK_DGRAM, OTHER_PORT);
@@ -377,9 +367,8 @@ static void test_it_reaches_only_upstream_resolvers(void **state)
 	end();
 }
 
-static void test_its_unknown_names_are_checked(void **state)
+static void test_its_unknown_names_are_checked(void **)
 {
-	(void)state;
 	CLEAN_FREE struct dns_unknowns *names = XNEW(struct dns_unknowns);
 	remove_task("names");
 	dns_server_unknown(server, names);

@@ -13,13 +13,12 @@ static bool has(const struct dns_unknowns *all, const char *task, const char *na
 	return false;
 }
 
-static void names_are_kept_until_they_resolve(void **state)
+static void names_are_kept_until_they_resolve(void **)
 {
 	static const char *const names[] = {
 		"db", "tasks.db", "db", "example.org", "localhost", "", "example.org.lan"
 	};
 	static struct dns_unknowns all;
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(names); i++)
 		dns_unknown_note(&all, "a", names[i], (int64_t)i);
 	assert_int_equal(all.n, 4);
@@ -32,11 +31,10 @@ static void names_are_kept_until_they_resolve(void **state)
 	assert_true(has(&all, "a", "db") && has(&all, "a", "tasks.db"));
 }
 
-static void one_task_does_not_push_out_others(void **state)
+static void one_task_does_not_push_out_others(void **)
 {
 	static struct dns_unknowns all;
 	char word[16];
-	(void)state;
 	dns_unknown_note(&all, "a", "db", 0);
 	for (int i = 1; i <= 1000; i++) {
 		snprintf(word, sizeof(word), "x%d", i);

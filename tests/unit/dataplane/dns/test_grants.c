@@ -20,47 +20,41 @@ static const char *text_of(const struct ip_addr *addr, uint64_t number)
 	return text;
 }
 
-static int add(const struct ebpf_grants *m, const struct grant_key *k)
+static int add(const struct ebpf_grants *, const struct grant_key *k)
 {
-	(void)m;
 	return no_memory ? -ENOMEM : !MAP_ENSURE(&kernel, text_of(&k->addr, k->port), uint32_t);
 }
 
-static void del(const struct ebpf_grants *m, const struct grant_key *k)
+static void del(const struct ebpf_grants *, const struct grant_key *k)
 {
-	(void)m;
 	free(map_del(&kernel, text_of(&k->addr, k->port)));
 }
 
-static uint32_t used(const struct ebpf_grants *m, const struct grant_key *k)
+static uint32_t used(const struct ebpf_grants *, const struct grant_key *k)
 {
-	(void)m;
 	return *(uint32_t *)map_get(&kernel, text_of(&k->addr, k->port));
 }
 
-static void set_used(const struct ebpf_grants *m, const struct grant_key *k, uint32_t now_s)
+static void set_used(const struct ebpf_grants *, const struct grant_key *k, uint32_t now_s)
 {
-	(void)m;
 	*(uint32_t *)map_get(&kernel, text_of(&k->addr, k->port)) = now_s;
 }
 
-static int put_answer(const struct ebpf_grants *m, const struct saved_answer *a)
+static int put_answer(const struct ebpf_grants *, const struct saved_answer *a)
 {
-	(void)m;
 	*MAP_ENSURE(&saved, text_of(&a->key.addr, a->key.rule), uint32_t) = a->at_s;
 	return 0;
 }
 
-static void del_answer(const struct ebpf_grants *m, const struct answer_key *k)
+static void del_answer(const struct ebpf_grants *, const struct answer_key *k)
 {
-	(void)m;
 	free(map_del(&saved, text_of(&k->addr, k->rule)));
 }
 
 static struct grants *g;
 static struct grant_counts counts;
 
-static int begin(void **state)
+static int begin(void **)
 {
 	static const struct grant_maps maps = { add, del, used, set_used, put_answer, del_answer };
 	struct dp_name_rule names[] = { { (char *)"api.pay.test", 443 },
@@ -69,16 +63,14 @@ static int begin(void **state)
 	char *inside[] = { (char *)"10.0.1.0/24", (char *)"fd00:1::/64", (char *)"192.0.2.11", (char *)"2001:db8::11" };
 	const struct dp_service s = { .names = { names, ARRAY_SIZE(names) }, .inside = { inside, ARRAY_SIZE(inside) } };
 
-	(void)state;
 	counts = (struct grant_counts){ 0 };
 	no_memory = false;
 	g = grants_new(&s, 7, &maps, &counts);
 	return 0;
 }
 
-static int end(void **state)
+static int end(void **)
 {
-	(void)state;
 	grants_free(g);
 	map_free_values(&kernel);
 	map_free_values(&saved);
@@ -120,11 +112,10 @@ static bool allows(const char *address, uint16_t port)
 	return open;
 }
 
-static void only_the_names_and_ports_of_rules_open(void **state)
+static void only_the_names_and_ports_of_rules_open(void **)
 {
 	static const char *const others[] = { "pay.test", "x.api.pay.test", "api.pay.test.lan", "s3.test",
 		                              "evils3.test" };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(others); i++)
 		answer(others[i], "203.0.113.1", T0);
 	assert_int_equal(kernel.count, 0);
@@ -136,14 +127,13 @@ static void only_the_names_and_ports_of_rules_open(void **state)
 	assert_false(allows("203.0.113.1", 80) || allows("203.0.113.2", 443));
 }
 
-static void no_answer_opens_the_cluster_or_the_machine(void **state)
+static void no_answer_opens_the_cluster_or_the_machine(void **)
 {
 	static const char *const closed[] = { "10.0.1.7",       "fd00:1::7",       "192.0.2.11", "2001:db8::11",
 		                              "127.0.0.1",      "127.8.9.1",       "::1",        "::",
 		                              "0.0.0.0",        "169.254.169.254", "fe80::1",    "febf::1",
 		                              "224.0.0.251",    "255.255.255.255", "ff02::1",    "::ffff:127.0.0.1",
 		                              "::ffff:10.0.1.7" };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(closed); i++)
 		answer("any.test", closed[i], T0);
 	assert_int_equal(kernel.count + saved.count, 0);
@@ -153,9 +143,8 @@ static void no_answer_opens_the_cluster_or_the_machine(void **state)
 	assert_true(allows("192.0.2.12", 80));
 }
 
-static void an_address_lasts_an_hour_after_its_last_answer_or_use(void **state)
+static void an_address_lasts_an_hour_after_its_last_answer_or_use(void **)
 {
-	(void)state;
 	for (unsigned i = 0; i < 3; i++)
 		answer("api.pay.test", nth(i), T0);
 	answer("api.pay.test", nth(1), T0 + HOUR);
@@ -169,9 +158,8 @@ static void an_address_lasts_an_hour_after_its_last_answer_or_use(void **state)
 	assert_int_equal(kernel.count + saved.count, 0);
 }
 
-static void an_address_of_two_rules_lasts_as_long_as_the_later(void **state)
+static void an_address_of_two_rules_lasts_as_long_as_the_later(void **)
 {
-	(void)state;
 	answer("api.pay.test", nth(0), T0);
 	answer("eu.s3.test", nth(0), T0 + HOUR);
 	grants_expire(g, T0 + 2 * HOUR);
@@ -179,10 +167,9 @@ static void an_address_of_two_rules_lasts_as_long_as_the_later(void **state)
 	assert_int_equal(saved.count, 1);
 }
 
-static void an_earlier_answer_does_not_shorten_the_time(void **state)
+static void an_earlier_answer_does_not_shorten_the_time(void **)
 {
 	struct ip_addr addr = ip(nth(0));
-	(void)state;
 	answer("api.pay.test", nth(0), T0 + HOUR);
 	grants_answer(g, "api.pay.test", &addr, T0, T0 + HOUR);
 	grants_expire(g, T0 + 2 * HOUR);
@@ -191,10 +178,9 @@ static void an_earlier_answer_does_not_shorten_the_time(void **state)
 		assert_int_equal(*(uint32_t *)e->value, T0 + HOUR);
 }
 
-static void many_names_of_one_address_take_one_place(void **state)
+static void many_names_of_one_address_take_one_place(void **)
 {
 	char name[32];
-	(void)state;
 	for (unsigned i = 0; i < 2 * GRANTS_MAX; i++) {
 		snprintf(name, sizeof(name), "b%u.s3.test", i);
 		answer(name, nth(0), T0);
@@ -202,9 +188,8 @@ static void many_names_of_one_address_take_one_place(void **state)
 	assert_int_equal(saved.count, 1);
 }
 
-static void the_oldest_unused_addresses_make_room(void **state)
+static void the_oldest_unused_addresses_make_room(void **)
 {
-	(void)state;
 	answer("eu.s3.test", nth(0), T0);
 	answer("eu.s3.test", nth(1), T0);
 	use(nth(0), T0 + 1);
@@ -221,9 +206,8 @@ static void the_oldest_unused_addresses_make_room(void **state)
 	assert_int_equal(saved.count, kernel.count);
 }
 
-static void addresses_in_use_are_never_evicted(void **state)
+static void addresses_in_use_are_never_evicted(void **)
 {
-	(void)state;
 	for (unsigned i = 0; i < GRANTS_MAX; i++) {
 		answer("eu.s3.test", nth(i), T0);
 		use(nth(i), T0);
@@ -235,9 +219,8 @@ static void addresses_in_use_are_never_evicted(void **state)
 	assert_true(allows(nth(GRANTS_MAX), 443));
 }
 
-static void a_refusal_of_the_kernel_is_counted_and_tried_again(void **state)
+static void a_refusal_of_the_kernel_is_counted_and_tried_again(void **)
 {
-	(void)state;
 	no_memory = true;
 	answer("api.pay.test", nth(0), T0);
 	assert_true(!allows(nth(0), 443) && counts.refused == 1);

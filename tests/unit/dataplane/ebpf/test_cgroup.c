@@ -22,11 +22,10 @@ static void set(const char *group, const char *name, const char *text)
 	assert_int_equal(fs_write(path, text, strlen(text), 0600, FS_CACHED, NULL), 0);
 }
 
-static void the_smallest_limit_on_the_way_up_counts(void **state)
+static void the_smallest_limit_on_the_way_up_counts(void **)
 {
 	const char *membership = "0::/system.slice/meshd.service\n";
 
-	(void)state;
 	set("system.slice/meshd.service", "memory.max", "max\n");
 	assert_int_equal(cgroup_memory_limit_of(membership, root), UINT64_MAX);
 	set("system.slice", "memory.max", "3000\n");
@@ -35,9 +34,8 @@ static void the_smallest_limit_on_the_way_up_counts(void **state)
 	assert_int_equal(cgroup_memory_limit_of(membership, root), 2000);
 }
 
-static void hybrid_cgroups_have_the_limit_in_their_own_tree(void **state)
+static void hybrid_cgroups_have_the_limit_in_their_own_tree(void **)
 {
-	(void)state;
 	set("memory", "memory.limit_in_bytes", "9223372036854771712\n");
 	set("memory/a:b", "memory.limit_in_bytes", "134217728\n");
 	assert_int_equal(cgroup_memory_limit_of("0::/system.slice\n5:cpu,cpuacct:/\n4:memory:/a:b\n", root), 128 << 20);

@@ -27,11 +27,10 @@ static int ends_after(unsigned table, const void *key, const void *value)
 }
 
 /* Conntrack has 30 and 120 s. */
-static void datagrams_last_as_long_as_in_conntrack(void **state)
+static void datagrams_last_as_long_as_in_conntrack(void **)
 {
 	const struct abi_flow single = { .seen_ns = SEEN_NS, .flags = FLOW_SINGLE }, session = { .seen_ns = SEEN_NS };
 
-	(void)state;
 	assert_in_range(ends_after(TABLE_UDP_FLOWS, NULL, &single), 30, 35);
 	assert_in_range(ends_after(ABI_OVERFLOW(TABLE_UDP_VIP_FLOWS), NULL, &single), 30, 35);
 	assert_in_range(ends_after(TABLE_UDP_FLOWS, NULL, &session), 180, 185);
@@ -39,12 +38,11 @@ static void datagrams_last_as_long_as_in_conntrack(void **state)
 	assert_in_range(ends_after(TABLE_UDP_SOCKS, NULL, &(struct abi_sock){ .seen = SEEN }), 180, 185);
 }
 
-static void connections_do_not_end_by_time(void **state)
+static void connections_do_not_end_by_time(void **)
 {
 	const struct abi_flow open = { .seen_ns = SEEN_NS, .state = FLOW_OPEN, .flags = FLOW_HALF };
 	const struct abi_admitted admitted = { SEEN_NS };
 
-	(void)state;
 	assert_int_equal(ends_after(TABLE_FLOWS, NULL, &open), NEVER);
 	assert_int_equal(ends_after(TABLE_SYNS, NULL, &open), NEVER);
 	assert_int_equal(ends_after(TABLE_VIP_FLOWS, NULL, &open), NEVER);
@@ -56,28 +54,25 @@ static void connections_do_not_end_by_time(void **state)
 	                15);
 }
 
-static void a_client_ends_with_its_affinity(void **state)
+static void a_client_ends_with_its_affinity(void **)
 {
-	(void)state;
 	assert_in_range(
 		ends_after(TABLE_AFFINITY, NULL, &(struct abi_affinity){ .seen_ns = SEEN_NS, .lasts_s = 10800 }), 10800,
 		10805);
 }
 
-static void entries_of_an_older_layout_lose_nothing(void **state)
+static void entries_of_an_older_layout_lose_nothing(void **)
 {
-	(void)state;
 	assert_in_range(ends_after(TABLE_UDP_VIP_FLOWS, NULL, &(struct abi_flow){ 0 }), 1180, 1185);
 	assert_int_equal(ends_after(TABLE_AFFINITY, NULL, &(struct abi_affinity){ .seen_ns = SEEN_NS }), NEVER);
 }
 
-static void the_entries_of_a_socket_find_each_other(void **state)
+static void the_entries_of_a_socket_find_each_other(void **)
 {
 	const struct abi_sock_key forward = { 7, { { 1 } }, 53, SOCK_FORWARD },
 				  reverse = { 7, { { 2 } }, 53, SOCK_REVERSE };
 	union lifetime_key other;
 
-	(void)state;
 	assert_true(lifetime_other_direction(
 		&(struct lifetime_entry){ TABLE_UDP_SOCKS, &forward, &(struct abi_sock){ reverse.addr } }, &other));
 	assert_memory_equal(&other.sock, &reverse, sizeof(reverse));

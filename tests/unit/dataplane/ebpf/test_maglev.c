@@ -44,9 +44,8 @@ static void check_shares(const uint32_t *t, unsigned bits, const struct maglev_b
 	}
 }
 
-static void balance(void **state)
+static void balance(void **)
 {
-	(void)state;
 	static const size_t sizes[] = { 1, 2, 3, 7, 100, 1000 };
 	make_set(MAX);
 	for (size_t i = 0; i < ARRAY_SIZE(sizes); i++) {
@@ -57,11 +56,10 @@ static void balance(void **state)
 	}
 }
 
-static void order_of_the_set_does_not_matter(void **state)
+static void order_of_the_set_does_not_matter(void **)
 {
 	struct maglev_backend other[50];
 
-	(void)state;
 	make_set(50);
 	for (int i = 0; i < 50; i++)
 		other[i] = set[(i * 7 + 3) % 50];
@@ -70,9 +68,8 @@ static void order_of_the_set_does_not_matter(void **state)
 	assert_memory_equal(a, b, sizeof(uint32_t) << 13);
 }
 
-static void weights(void **state)
+static void weights(void **)
 {
-	(void)state;
 	make_set(4);
 	set[0].weight = 90;
 	set[1].weight = 10;
@@ -83,9 +80,8 @@ static void weights(void **state)
 }
 
 /* Even the smallest weight gets a slot. */
-static void nobody_goes_empty(void **state)
+static void nobody_goes_empty(void **)
 {
-	(void)state;
 	make_set(3);
 	set[0].weight = 1000000;
 	set[1].weight = 1;
@@ -126,17 +122,15 @@ static void check_removals(size_t n, size_t step, size_t limit)
 	}
 }
 
-static void removal_moves_little(void **state)
+static void removal_moves_little(void **)
 {
-	(void)state;
 	check_removals(10, 1, 45);
 	check_removals(40, 3, 40);
 	check_removals(100, 9, 25);
 }
 
-static void addition_moves_little(void **state)
+static void addition_moves_little(void **)
 {
-	(void)state;
 	make_set(11);
 	unsigned bits = maglev_bits(10);
 	maglev_build(a, bits, set, 10);
@@ -146,9 +140,8 @@ static void addition_moves_little(void **state)
 }
 
 /* The table's size grows with the set, with a hundred slots for each backend as long as there is room. */
-static void sizes_follow_the_set(void **state)
+static void sizes_follow_the_set(void **)
 {
-	(void)state;
 	static const struct {
 		size_t n;
 		unsigned bits;
@@ -159,11 +152,10 @@ static void sizes_follow_the_set(void **state)
 }
 
 /* The values in the slots differ between nodes, but each slot belongs to the same backend on all. */
-static void values_do_not_matter(void **state)
+static void values_do_not_matter(void **)
 {
 	struct maglev_backend other[20];
 
-	(void)state;
 	make_set(20);
 	for (size_t i = 0; i < 20; i++) {
 		other[i] = set[i];
@@ -176,13 +168,12 @@ static void values_do_not_matter(void **state)
 }
 
 /* Random changes with a naive check: the table is always full and fair, and never has a removed backend. */
-static void random_life(void **state)
+static void random_life(void **)
 {
 	struct mesh_rng r;
 	struct maglev_backend now[64];
 	bool in[64] = {};
 
-	(void)state;
 	make_set(64);
 	mesh_rng_seed(&r, 3);
 	for (int step = 0; step < 500; step++) {

@@ -11,18 +11,16 @@
 #include "dataplane/drivers/ebpf/tables/sizes.h"
 #include "dataplane/node/room.h"
 
-static void the_first_size_follows_the_cpus(void **state)
+static void the_first_size_follows_the_cpus(void **)
 {
-	(void)state;
 	assert_int_equal(sizes_first(4096, 2, 65536), 4096);
 	assert_int_equal(sizes_first(4096, 12, 65536), 16384);
 	assert_int_equal(sizes_first(4096, 256, 65536), 65536);
 	assert_int_equal(sizes_first(4096, 1, 1000), 1000);
 }
 
-static void sizes_end_at_the_limit(void **state)
+static void sizes_end_at_the_limit(void **)
 {
-	(void)state;
 	assert_int_equal(sizes_for(3072, 8192, 50000), 8192);
 	assert_int_equal(sizes_for(3073, 8192, 50000), 32768);
 	assert_int_equal(sizes_for(20000, 8192, 50000), 50000);
@@ -34,9 +32,8 @@ static void sizes_end_at_the_limit(void **state)
 }
 
 /* Every CPU may have made all but one entry of its step, and may keep 128 free entries to itself. */
-static void a_table_is_reviewed_with_a_quarter_free(void **state)
+static void a_table_is_reviewed_with_a_quarter_free(void **)
 {
-	(void)state;
 	for (unsigned cpus = 1; cpus <= 512; cpus++) {
 		struct lru_size s = { .size = sizes_first(2048, cpus, 1 << 24), .limit = 1 << 24, .used = 100 };
 		uint32_t step = sizes_step(&s, cpus);
@@ -48,20 +45,18 @@ static void a_table_is_reviewed_with_a_quarter_free(void **state)
 	}
 }
 
-static void a_brief_table_grows_by_the_rate(void **state)
+static void a_brief_table_grows_by_the_rate(void **)
 {
 	struct lru_size s = { .size = 2048, .limit = 16384, .brief = true, .inserted = 5000, .at_ns = NS_PER_SEC };
 
-	(void)state;
 	assert_false(sizes_is_due(&s, 5511));
 	assert_true(sizes_is_due(&s, 5512));
 	assert_int_equal(sizes_next(&s, 0, 2 * NS_PER_SEC), 8192);
 	assert_int_equal(sizes_next(&s, 2048, 60 * NS_PER_SEC), 2048);
 }
 
-static void the_default_follows_the_memory(void **state)
+static void the_default_follows_the_memory(void **)
 {
-	(void)state;
 	assert_int_equal(flows_for_memory(256ull << 20), 65536);
 	assert_int_equal(flows_for_memory(2000ull << 20), 1 << 18);
 	assert_int_equal(flows_for_memory(7400ull << 20), 1 << 20);
@@ -69,9 +64,8 @@ static void the_default_follows_the_memory(void **state)
 	assert_int_equal(flows_for_memory(4ull << 40), 1 << 24);
 }
 
-static void all_handshakes_find_room_in_a_full_table(void **state)
+static void all_handshakes_find_room_in_a_full_table(void **)
 {
-	(void)state;
 	for (uint32_t flows = 1024; flows <= 1 << 24; flows += flows / 3) {
 		uint32_t size = sizes_limit(TABLE_FLOWS, flows, flows), limit = sizes_flows_limit(size, flows);
 		assert_int_equal(limit, flows + sizes_closed(flows));
@@ -80,20 +74,18 @@ static void all_handshakes_find_room_in_a_full_table(void **state)
 	}
 }
 
-static void only_connections_and_overflows_have_the_whole_limit(void **state)
+static void only_connections_and_overflows_have_the_whole_limit(void **)
 {
-	(void)state;
 	assert_int_equal(sizes_limit(TABLE_SOCKS, 1 << 20, 65536), 65536);
 	assert_int_equal(sizes_limit(TABLE_UDP_FLOWS, 1 << 20, 65536), 65536);
 	assert_int_equal(sizes_limit(ABI_OVERFLOW(TABLE_UDP_FLOWS), 1 << 20, 65536), 1 << 20);
 	assert_int_equal(sizes_limit(TABLE_CHOICES, 1 << 20, 65536), 1 << 20);
 }
 
-static void a_table_that_has_shrunk_does_not_grow_at_once(void **state)
+static void a_table_that_has_shrunk_does_not_grow_at_once(void **)
 {
 	const struct lru_size s = { .size = 1 << 20, .limit = 1 << 20 };
 
-	(void)state;
 	assert_int_equal(sizes_enough(&s, 0, 4096), 4096);
 	for (uint64_t used = 1; used < s.size; used += used / 7 + 1) {
 		uint32_t size = sizes_enough(&s, used, 4096);
@@ -101,21 +93,19 @@ static void a_table_that_has_shrunk_does_not_grow_at_once(void **state)
 	}
 }
 
-static void a_lower_limit_evicts_no_entry(void **state)
+static void a_lower_limit_evicts_no_entry(void **)
 {
 	const struct lru_size s = { .size = 1 << 20, .limit = 65536 };
 
-	(void)state;
 	assert_int_equal(sizes_enough(&s, 100000, 4096), 1 << 20);
 	assert_int_equal(sizes_enough(&s, 20000, 4096), 65536);
 }
 
-static void tables_stay_within_the_memory_limit(void **state)
+static void tables_stay_within_the_memory_limit(void **)
 {
 	const uint64_t limit = 128 << 20;
 	const uint32_t bytes = sizes_entry_bytes(sizeof(struct abi_flow_key), sizeof(struct abi_flow));
 
-	(void)state;
 	assert_int_equal(sizes_flows_within(1 << 21, limit), 1 << 18);
 	assert_int_equal(sizes_flows_within(1 << 21, UINT64_MAX), 1 << 21);
 	assert_int_equal(sizes_within(1 << 20, 65536, bytes, sizes_lru_bytes(limit)), 1 << 17);
@@ -123,12 +113,11 @@ static void tables_stay_within_the_memory_limit(void **state)
 	assert_int_equal(sizes_within(1 << 20, 65536, bytes, sizes_lru_bytes(UINT64_MAX)), 1 << 20);
 }
 
-static void a_hand_over_takes_little_memory_under_a_limit(void **state)
+static void a_hand_over_takes_little_memory_under_a_limit(void **)
 {
 	const uint32_t bytes = sizes_entry_bytes(sizeof(struct abi_flow_key), sizeof(struct abi_flow));
 	const unsigned flooded = ABI_OVERFLOW(TABLE_UDP_FLOWS);
 
-	(void)state;
 	assert_int_equal(sizes_hand_over(flooded, 1 << 20, 4096, bytes, UINT64_MAX), 1 << 20);
 	assert_int_equal(sizes_hand_over(flooded, 4096, 4096, bytes, UINT64_MAX), 65536);
 	assert_int_equal(sizes_hand_over(flooded, 1 << 18, 4096, bytes, 128 << 20), 32768);

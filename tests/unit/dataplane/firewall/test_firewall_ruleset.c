@@ -41,7 +41,7 @@ static struct fw_table *table_of(struct fw_tables *all, const char *name, const 
 	return t;
 }
 
-static void test_what_concerns_clients(void **state)
+static void test_what_concerns_clients(void **)
 {
 	static const struct {
 		const char *why, *table, *text;
@@ -64,7 +64,6 @@ static void test_what_concerns_clients(void **state)
 		{ "the policy of another table", "wall", "FORWARD!: ?accept", true },
 		{ "a circle", "wall", "FORWARD: a; a: b; b: a missing", false },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct fw_tables all = { 0 };
 		if (fw_concerns(table_of(&all, rows[i].table, rows[i].text), "mesh") != rows[i].concerns)
@@ -73,7 +72,7 @@ static void test_what_concerns_clients(void **state)
 	}
 }
 
-static void test_where_our_rules_belong(void **state)
+static void test_where_our_rules_belong(void **)
 {
 	static const struct {
 		const char *text;
@@ -97,7 +96,6 @@ static void test_where_our_rules_belong(void **state)
 		{ "FORWARD: mesh+>DOCKER-USER; DOCKER-USER:", true, "-1" },
 		{ "FORWARD: DOCKER-USER mesh+>DOCKER-USER; DOCKER-USER: ?drop", true, "-2" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct fw_tables all = { 0 };
 		struct fw_wanted w = { "mesh", "meshfw", rows[i].wanted, rows[i].wanted };
@@ -112,7 +110,7 @@ static void test_where_our_rules_belong(void **state)
 	}
 }
 
-static void test_the_rule_for_tasks_comes_before_the_default(void **state)
+static void test_the_rule_for_tasks_comes_before_the_default(void **)
 {
 	static const struct {
 		const char *text;
@@ -128,7 +126,6 @@ static void test_the_rule_for_tasks_comes_before_the_default(void **state)
 		{ "FORWARD!: DOCKER-USER ?tasks", FW_DONE },
 		{ "FORWARD: ?tasks", FW_DELETE, 1 },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct fw_tables all = { 0 };
 		struct fw_step s = fw_step_plan(table_of(&all, "filter", rows[i].text),
@@ -139,9 +136,8 @@ static void test_the_rule_for_tasks_comes_before_the_default(void **state)
 	}
 }
 
-static void test_tables_with_names_like_ours(void **state)
+static void test_tables_with_names_like_ours(void **)
 {
-	(void)state;
 	assert_true(fw_is_own_table("mesh", "mesh") && fw_is_own_table("mesh_lb", "mesh"));
 	assert_false(fw_is_own_table("mesh_filter", "mesh") || fw_is_own_table("me", "mesh"));
 }

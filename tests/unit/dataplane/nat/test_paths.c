@@ -34,9 +34,8 @@ static struct nat_peer *peer(int of, int other)
 	return paths_peer(&nodes[of].p, names[other]);
 }
 
-static int begin(void **state)
+static int begin(void **)
 {
-	(void)state;
 	now = NS_PER_SEC;
 	for (int i = 0; i < NODES; i++) {
 		nodes[i] =
@@ -52,9 +51,8 @@ static int begin(void **state)
 	return 0;
 }
 
-static int end(void **state)
+static int end(void **)
 {
-	(void)state;
 	for (int i = 0; i < NODES; i++) {
 		paths_fini(&nodes[i].p);
 		map_fini(&nodes[i].known);
@@ -139,9 +137,8 @@ static void assert_all_reach(void)
 			assert_true(i == k || nodes[i].dead || nodes[k].dead || reaches(i, k));
 }
 
-static void routers_that_keep_ports_allow_a_direct_path(void **state)
+static void routers_that_keep_ports_allow_a_direct_path(void **)
 {
-	(void)state;
 	run(3);
 	assert_all_reach();
 	assert_int_equal(peer(A, B)->route.path.addr, nodes[B].outside);
@@ -152,9 +149,8 @@ static void routers_that_keep_ports_allow_a_direct_path(void **state)
 	assert_in_range(run(50), 180, 220);
 }
 
-static void another_relay_takes_over(void **state)
+static void another_relay_takes_over(void **)
 {
-	(void)state;
 	nodes[B].random_ports = true;
 	run(3);
 	assert_all_reach();
@@ -169,9 +165,8 @@ static void another_relay_takes_over(void **state)
 	assert_false(paths_answers(peer(A, relay)));
 }
 
-static void a_new_outer_address_is_followed(void **state)
+static void a_new_outer_address_is_followed(void **)
 {
-	(void)state;
 	run(3);
 	uint32_t was = nodes[B].outside;
 	nodes[B].outside += 100;
@@ -184,9 +179,8 @@ static void a_new_outer_address_is_followed(void **state)
 		assert_int_not_equal(peer(R1, B)->route.sources[i].addr, was);
 }
 
-static void paths_outlast_daemons(void **state)
+static void paths_outlast_daemons(void **)
 {
-	(void)state;
 	nodes[B].random_ports = true;
 	run(3);
 	nodes[R1].stopped = nodes[R2].stopped = nodes[B].stopped = true;
@@ -195,9 +189,8 @@ static void paths_outlast_daemons(void **state)
 	assert_false(paths_answers(peer(A, B)));
 }
 
-static void a_copied_or_forged_hello_moves_nothing(void **state)
+static void a_copied_or_forged_hello_moves_nothing(void **)
 {
-	(void)state;
 	const struct nat_path stranger = { 0xc0000263, 9 };
 	const uint8_t guess[HELLO_SECRET] = { 0 };
 	struct paths *p = &nodes[R1].p;
@@ -234,9 +227,8 @@ static void a_copied_or_forged_hello_moves_nothing(void **state)
 	buf_fini(&b);
 }
 
-static void the_filter_compiles(void **state)
+static void the_filter_compiles(void **)
 {
-	(void)state;
 	const struct filter f = { "mesh_nat", "natmesh", "mesh", PORT, 4789, 7946, names[R1], 0x0a000001 };
 	struct compiler c = { 0 };
 	struct compiled out = { 0 };

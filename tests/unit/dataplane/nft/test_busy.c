@@ -16,13 +16,12 @@ static void add_owners(struct owned_addrs *out)
 		vec_push(out, ((struct owned_addr){ task(i), i < 21 ? "broker" : "web" }));
 }
 
-static void the_tasks_of_a_service_count_together(void **state)
+static void the_tasks_of_a_service_count_together(void **)
 {
 	CLEAN_VEC struct owned_addrs owners = { 0 };
 	CLEAN_VEC struct nft_marks sample = { 0 };
 	struct busy busy = { 0 };
 
-	(void)state;
 	add_owners(&owners);
 	for (unsigned i = 0; i < 1000; i++) {
 		struct ip_addr ip = task(i < 60 ? 21 : (uint8_t)(1 + i % 20));
@@ -34,13 +33,12 @@ static void the_tasks_of_a_service_count_together(void **state)
 	vec_fini(&busy.tasks);
 }
 
-static void the_entries_of_a_removed_service_blame_no_other(void **state)
+static void the_entries_of_a_removed_service_blame_no_other(void **)
 {
 	CLEAN_VEC struct owned_addrs owners = { 0 };
 	CLEAN_VEC struct nft_marks sample = { 0 };
 	struct busy busy = { 0 };
 
-	(void)state;
 	add_owners(&owners);
 	for (unsigned i = 0; i < 1000; i++) {
 		struct ip_addr ip = task(i < 5 ? 21 : 99);
@@ -70,9 +68,8 @@ static size_t refused_with(struct ct_flow like)
 	return n;
 }
 
-static void nobody_is_refused_for_entries_that_the_kernel_evicts(void **state)
+static void nobody_is_refused_for_entries_that_the_kernel_evicts(void **)
 {
-	(void)state;
 	assert_int_equal(refused_with((struct ct_flow){ .stream = true }), 1);
 	assert_int_equal(refused_with((struct ct_flow){ .answered = true }), 0);
 	assert_int_equal(refused_with((struct ct_flow){ .stream = true, .finished = true }), 0);

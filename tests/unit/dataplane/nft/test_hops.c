@@ -22,9 +22,8 @@ static void assert_resolves(struct hops *routes, const char *want)
 	vec_fini(routes);
 }
 
-static void test_the_longest_prefix_decides(void **state)
+static void test_the_longest_prefix_decides(void **)
 {
-	(void)state;
 	struct hops routes = { 0 };
 	add(&routes, "10.0.0.0", 24, "0.0.0.0", &eth);
 	add(&routes, "0.0.0.0", 0, "10.0.0.1", &eth);
@@ -35,9 +34,8 @@ static void test_the_longest_prefix_decides(void **state)
 		"01000000-09ffffff>a000001 0a000000-0a0000ff>0 0a000100-0affffff>a000002 0b000000-dfffffff>a000001 ");
 }
 
-static void test_what_is_in_doubt_is_left_to_the_stack(void **state)
+static void test_what_is_in_doubt_is_left_to_the_stack(void **)
 {
-	(void)state;
 	const struct kern_link tunnel = { .ifindex = 3, .kind = "vxlan", .carrier = true, .mac = { 2 } },
 			       ppp = { .ifindex = 4, .carrier = true }, dead = { .ifindex = 5, .mac = { 2 } };
 	const struct ip_addr overlay = ip_of("10.7.0.0");
@@ -55,9 +53,8 @@ static void test_what_is_in_doubt_is_left_to_the_stack(void **state)
 	assert_resolves(&routes, "0a000000-0a00ffff>a000001 ");
 }
 
-static void test_a_table_that_was_cut_short_gives_nothing(void **state)
+static void test_a_table_that_was_cut_short_gives_nothing(void **)
 {
-	(void)state;
 	struct hops routes = { 0 };
 	add(&routes, "0.0.0.0", 0, "10.0.0.1", &eth);
 	for (int i = 0; i < HOPS_MAX; i++)

@@ -128,9 +128,8 @@ static void node_fini(struct node *n)
 static struct compiler compiler;
 static struct nfnl *nfnl;
 
-static int leave(void **state)
+static int leave(void **)
 {
-	(void)state;
 	compiler_fini(&compiler);
 	nfnl_close(TAKE(nfnl));
 	return 0;
@@ -260,9 +259,8 @@ static char *history(run_fn run, bool six)
 	return buf_take_str(&all);
 }
 
-static void test_the_kernel_gets_what_nft_would_give_it(void **state)
+static void test_the_kernel_gets_what_nft_would_give_it(void **)
 {
-	(void)state;
 	for (int six = 0; six < 2; six++) {
 		CLEAN_FREE char *theirs = history(by_nft, six);
 		CLEAN_FREE char *ours = history(by_us, six);
@@ -313,22 +311,20 @@ static char *fast_history(run_fn run)
 	return buf_take_str(&all);
 }
 
-static void test_the_fast_path_is_what_nft_would_make(void **state)
+static void test_the_fast_path_is_what_nft_would_make(void **)
 {
-	(void)state;
 	CLEAN_FREE char *theirs = fast_history(by_nft);
 	CLEAN_FREE char *ours = fast_history(by_us);
 	assert_same_lines(theirs, ours);
 }
 
 /* Only nodes with five services search. An unused chain stays for one change. */
-static void test_the_search_has_a_hook_only_while_needed(void **state)
+static void test_the_search_has_a_hook_only_while_needed(void **)
 {
 	static const struct {
 		unsigned services;
 		bool hooked;
 	} steps[] = { { 2, false }, { 5, true }, { 2, true }, { 5, true }, { 2, true }, { 1, false } };
-	(void)state;
 	for (int six = 0; six < 2; six++) {
 		struct node n[ARRAY_SIZE(steps)];
 		enter();
@@ -349,9 +345,8 @@ static void test_the_search_has_a_hook_only_while_needed(void **state)
 }
 
 /* Earlier releases wrote their rules with nft's library. */
-static void test_tables_that_nft_wrote_are_taken_over(void **state)
+static void test_tables_that_nft_wrote_are_taken_over(void **)
 {
-	(void)state;
 	for (int six = 0; six < 2; six++) {
 		struct node before, now;
 		struct nft_found none = { 0 };
@@ -377,9 +372,8 @@ static void test_tables_that_nft_wrote_are_taken_over(void **state)
 }
 
 /* nft before 1.0.6 cuts keys by their types. The kernel takes the declaration of a set that exists only if both agree. */
-static void test_keys_of_offsets_have_types_with_a_length(void **state)
+static void test_keys_of_offsets_have_types_with_a_length(void **)
 {
-	(void)state;
 	for (int six = 0; six < 2; six++) {
 		struct node n;
 		enter();
@@ -394,9 +388,8 @@ static void test_keys_of_offsets_have_types_with_a_length(void **state)
 }
 
 /* The transaction is larger than a socket's buffer, and the socket's descriptor is beyond what select() takes. */
-static void test_many_elements_on_a_high_descriptor(void **state)
+static void test_many_elements_on_a_high_descriptor(void **)
 {
-	(void)state;
 	struct node n;
 	struct rlimit limit;
 	struct VEC(int) held = { 0 };
@@ -415,7 +408,7 @@ static void test_many_elements_on_a_high_descriptor(void **state)
 	vec_fini(&held);
 }
 
-static void test_each_change_by_others_is_noticed(void **state)
+static void test_each_change_by_others_is_noticed(void **)
 {
 	static const char *const changes[] = {
 		"nft flush ruleset",
@@ -429,7 +422,6 @@ static void test_each_change_by_others_is_noticed(void **state)
 		"nft \"delete element $T published { tcp . 8081 }; add element $T published { tcp . 8081 : drop }\"",
 		"nft add table $T '{ flags dormant; }'",
 	};
-	(void)state;
 	for (int six = 0; six < 2; six++) {
 		struct node n;
 		CLEAN_BUF struct buf text = { 0 };
@@ -449,9 +441,8 @@ static void test_each_change_by_others_is_noticed(void **state)
 	}
 }
 
-static void test_ranges_that_overlap_are_joined(void **state)
+static void test_ranges_that_overlap_are_joined(void **)
 {
-	(void)state;
 	enter();
 	by_us("add table ip t\nadd chain ip t c\n"
 	      "add rule ip t c ip saddr != { 10.1.0.0/16, 10.0.0.9/8, 10.0.0.0/8, 192.0.2.0/24 } drop\n"
@@ -461,9 +452,8 @@ static void test_ranges_that_overlap_are_joined(void **state)
 	assert_non_null(strstr(text, "ip daddr != { 0.0.0.0/0 } drop"));
 }
 
-static void test_an_error_has_its_line_and_changes_nothing(void **state)
+static void test_an_error_has_its_line_and_changes_nothing(void **)
 {
-	(void)state;
 	struct mesh_err err = { 0 };
 	struct buf text = { 0 };
 	enter();

@@ -75,9 +75,8 @@ static const char *behind(const struct rules *r, const char *name)
 #define SIX "fd00:7::a00:"
 
 /* Table ip6 has what has IPv6, with addresses that end as those of IPv4. */
-static void test_six(void **state)
+static void test_six(void **)
 {
-	(void)state;
 	struct plan_table t = table(2);
 	struct rules_in in;
 	struct rules r = build(&t, &in), six = { 0 };
@@ -122,9 +121,8 @@ static void test_six(void **state)
 }
 
 /* Table ip has nothing of IPv6, and the other way round. */
-static void test_words(void **state)
+static void test_words(void **)
 {
-	(void)state;
 	struct plan_table none = { 0 };
 	struct rules empty = { 0 };
 	struct rules_in in = {
@@ -145,9 +143,8 @@ static void test_words(void **state)
 	buf_fini(&text);
 }
 
-static void test_elements(void **state)
+static void test_elements(void **)
 {
-	(void)state;
 	struct plan_table t = table(2);
 	struct rules_in in;
 	struct rules r = build(&t, &in);
@@ -177,9 +174,8 @@ static void test_elements(void **state)
 	plan_table_fini(&t);
 }
 
-static void test_only_ports_with_remote_tasks_look_for_passed_flows(void **state)
+static void test_only_ports_with_remote_tasks_look_for_passed_flows(void **)
 {
-	(void)state;
 	for (unsigned tasks = 1; tasks <= 2; tasks++) {
 		struct plan_table t = table(tasks);
 		struct rules_in in;
@@ -194,9 +190,8 @@ static void test_only_ports_with_remote_tasks_look_for_passed_flows(void **state
 	}
 }
 
-static void test_ranges(void **state)
+static void test_ranges(void **)
 {
-	(void)state;
 	struct plan_table t = table(1);
 	struct item like = { .kind = ITEM_SERVICE, .svc.key = 7 };
 	struct item *svc = (struct item *)(uintptr_t)plan_table_get(&t, &like);
@@ -247,9 +242,8 @@ static void slots_of(const struct rules *r, unsigned out[128])
 	}
 }
 
-static void test_few_slots_move(void **state)
+static void test_few_slots_move(void **)
 {
-	(void)state;
 	unsigned four[128] = { 0 }, five[128] = { 0 }, moved = 0;
 	for (unsigned n = 4; n <= 5; n++) {
 		struct plan_table t = table(n);
@@ -276,9 +270,8 @@ static void change_text(const struct rules *a, const struct rules *b, struct buf
 	rules_change_text("ip mesh_lb", a, b, out);
 }
 
-static void test_change_is_small(void **state)
+static void test_change_is_small(void **)
 {
-	(void)state;
 	struct plan_table a = table(2), b = table(3);
 	struct rules_in in;
 	struct rules ra = build(&a, &in), rb = build(&b, &in);
@@ -326,9 +319,8 @@ static void change_to(struct rules *at, unsigned n, struct buf *before, struct b
 }
 
 /* The kernel deletes no chain that a rule names, even a rule that no packet reaches. */
-static void test_a_chain_that_returns_releases_its_old_targets(void **state)
+static void test_a_chain_that_returns_releases_its_old_targets(void **)
 {
-	(void)state;
 	struct rules a = { 0 }, b = { 0 };
 	CLEAN_BUF struct buf before = { 0 };
 	map_put(&a.stale_chains, "entry", xstrdup("goto old\n"));
@@ -347,9 +339,8 @@ static void test_a_chain_that_returns_releases_its_old_targets(void **state)
  * New chains are added before the switch, and old ones stay until the next change, because packets may be in them. The
  * switch is one rule without a map.
  */
-static void test_a_change_leaves_what_packets_are_in(void **state)
+static void test_a_change_leaves_what_packets_are_in(void **)
 {
-	(void)state;
 	static const char entry[] = "p_0000000000000007";
 	struct rules r = { 0 };
 	struct buf before = { 0 }, text = { 0 };
@@ -392,9 +383,8 @@ static struct ebpf_backend *backend(struct plan_table *t, size_t i)
 }
 
 /* A backend that takes no new flows keeps its old ones, also when no backend serves. */
-static void test_old_flows_keep_their_task(void **state)
+static void test_old_flows_keep_their_task(void **)
 {
-	(void)state;
 	struct plan_table t = table(3);
 	struct rules_in in;
 	backend(&t, 1)->state = DP_DRAINING;
@@ -425,9 +415,8 @@ static void test_old_flows_keep_their_task(void **state)
  * When a task stops serving, finished exchanges of datagrams move to another one. Unanswered ones, streams and
  * connections stay.
  */
-static void test_datagrams_that_rest_move(void **state)
+static void test_datagrams_that_rest_move(void **)
 {
-	(void)state;
 	struct plan_table t = table(2);
 	struct rules_in in;
 	struct rules a = build(&t, &in);
@@ -451,9 +440,8 @@ static void test_datagrams_that_rest_move(void **state)
  * With affinity, a client stays with its backend while that takes new flows, at a port and at a virtual address. Else
  * its address decides.
  */
-static void test_affinity(void **state)
+static void test_affinity(void **)
 {
-	(void)state;
 	static const char *const chains[] = { "p_0000000000000007", "v_0000000000000007" };
 	static const char *const parts[][4] = {
 		{ "meta mark set ip saddr . meta mark map @affine update @affine { ip saddr . 0x",
@@ -487,9 +475,8 @@ static void test_affinity(void **state)
 }
 
 /* A restart keeps remembered flows and counters, and removes rules that are no longer wanted. */
-static void test_adoption(void **state)
+static void test_adoption(void **)
 {
-	(void)state;
 	struct plan_table t = table(2);
 	struct rules_in in;
 	struct rules r = build(&t, &in);
@@ -585,9 +572,8 @@ static void change_of(const struct rules_in *in, const struct rules *want, const
  * A starting daemon changes only what differs: nothing, one chain that was emptied, or everything when rules are
  * missing.
  */
-static void test_what_is_left_stays(void **state)
+static void test_what_is_left_stays(void **)
 {
-	(void)state;
 	struct plan_table a = table(2), b = table(3);
 	struct rules_in in;
 	struct rules ra = build(&a, &in), rb = build(&b, &in);
@@ -614,13 +600,12 @@ static void test_what_is_left_stays(void **state)
 	plan_table_fini(&b);
 }
 
-static void test_only_addresses_of_the_cluster_are_searched(void **state)
+static void test_only_addresses_of_the_cluster_are_searched(void **)
 {
 	struct plan_table t = table(3);
 	struct item like = { .kind = ITEM_SERVICE, .svc.key = 7 };
 	struct item *svc = (struct item *)(uintptr_t)plan_table_get(&t, &like);
 	struct rules_in in;
-	(void)state;
 	svc->svc.search = (struct ebpf_search){ ip_of("10.0.0.6"), 3 };
 	add(&t, (struct item){ .kind = ITEM_HOST_ADDR, .addr = ip_of("192.0.2.50"), .of_cluster = true });
 	struct rules r = build(&t, &in);
@@ -632,9 +617,8 @@ static void test_only_addresses_of_the_cluster_are_searched(void **state)
 	plan_table_fini(&t);
 }
 
-static void test_open_connections_keep_the_chains_of_the_proxy(void **state)
+static void test_open_connections_keep_the_chains_of_the_proxy(void **)
 {
-	(void)state;
 	struct plan_table t = table(2);
 	struct rules_in in;
 	add(&t, (struct item){ .kind = ITEM_ENDPOINT,

@@ -35,9 +35,8 @@ static unsigned percent_of_share(uint32_t weight, uint32_t others, unsigned serv
 }
 
 /* The weights are those of slow tasks, and of canaries with 1 and 10 percent. */
-static void test_low_weights_get_their_share(void **state)
+static void test_low_weights_get_their_share(void **)
 {
-	(void)state;
 	static const uint32_t weights[][2] = { { 1, 100 }, { 2, 100 }, { 7, 100 }, { 1000, 33000 }, { 10000, 30000 } };
 	for (size_t k = 0; k < ARRAY_SIZE(weights); k++) {
 		unsigned sum = 0;
@@ -51,9 +50,8 @@ static void test_low_weights_get_their_share(void **state)
 }
 
 /* The last task leaves, or gets a low weight. */
-static void test_the_slots_of_other_tasks_stay(void **state)
+static void test_the_slots_of_other_tasks_stay(void **)
 {
-	(void)state;
 	for (uint32_t first = 1; first <= 100; first *= 10) {
 		for (size_t n = TASKS - 1; n <= TASKS; n++) {
 			struct ebpf_backend tasks[TASKS] = {
@@ -72,9 +70,8 @@ static void test_the_slots_of_other_tasks_stay(void **state)
 }
 
 /* Nodes with the build ec829292 have these numbers of slots too. */
-static void test_equal_weights_keep_their_slots(void **state)
+static void test_equal_weights_keep_their_slots(void **)
 {
-	(void)state;
 	struct ebpf_backend tasks[TASKS] = { 0 };
 	CLEAN_VEC struct choice owners = owners_of(tasks, TASKS, 240);
 	unsigned owned[TASKS] = { 0 }, expected[TASKS] = { 45, 32, 25, 26 };

@@ -17,9 +17,8 @@ static size_t ip_len; /* of an IP header */
 
 static uint64_t told[HOLD_UNREADY + 1]; /* losses */
 
-static void on_loss(void *arg, enum hold_loss loss, enum hold_from from, const struct hold_head *p)
+static void on_loss(void *, enum hold_loss loss, enum hold_from, const struct hold_head *p)
 {
-	(void)arg, (void)from;
 	assert_int_equal(p->dport, 80);
 	told[loss]++;
 }
@@ -34,9 +33,8 @@ static int setup(void **state)
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	hold_free(h);
 	hold_ops_fini(&ops);
 	return 0;
@@ -103,9 +101,8 @@ static uint32_t asked(void)
 	return (uint32_t)p[0] << 24 | (uint32_t)p[1] << 16 | (uint32_t)p[2] << 8 | p[3];
 }
 
-static void test_who_wakes(void **state)
+static void test_who_wakes(void **)
 {
-	(void)state;
 	DOES("call", SYN_FROM(host, 1));
 	DOES("", SYN_FROM(task, 2)); /* has been called just now */
 	assert_int_equal(hold_waiting(h, WEB), 2);
@@ -118,9 +115,8 @@ static void test_who_wakes(void **state)
 }
 
 /* A socket resets what we ask with the same number and repeats its SYN. */
-static void test_a_client_proves_itself(void **state)
+static void test_a_client_proves_itself(void **)
 {
-	(void)state;
 	DOES("ask", SYN_FROM(outside, 1));
 	uint32_t ack = asked();
 	assert_true((int32_t)(ack - 1000) <= 0); /* or the client would take it */
@@ -134,9 +130,8 @@ static void test_a_client_proves_itself(void **state)
 }
 
 /* The reset goes to the draining task, like any packet that begins no flow. */
-static void test_no_reset_is_needed_while_a_task_drains(void **state)
+static void test_no_reset_is_needed_while_a_task_drains(void **)
 {
-	(void)state;
 	struct hold_packet draining = { .from = HOLD_OUTSIDE, .drains = true };
 	DOES("ask", SYN_FROM(draining, 1));
 	DOES("ask", SYN_FROM(draining, 2));
@@ -146,9 +141,8 @@ static void test_no_reset_is_needed_while_a_task_drains(void **state)
 	DOES("call", SYN_FROM(draining, 1));
 }
 
-static void test_a_repetition_is_a_proof(void **state)
+static void test_a_repetition_is_a_proof(void **)
 {
-	(void)state;
 	DOES("ask", SYN_FROM(outside, 1));
 	DOES("", take(outside, IPPROTO_UDP, 2, 0, 0));
 	now += NS_PER_SEC;
@@ -167,9 +161,8 @@ static bool serves(void *arg, uint64_t service)
 	return service == *(uint64_t *)arg;
 }
 
-static void test_it_goes_on(void **state)
+static void test_it_goes_on(void **)
 {
-	(void)state;
 	uint64_t web = WEB, other = WEB + 1;
 	struct hold_packet for_other = { .from = HOLD_HOST, .service = other };
 	DOES("call", SYN_FROM(host, 1));
@@ -187,9 +180,8 @@ static void test_it_goes_on(void **state)
 	assert_int_equal(hold_counts(h).passed, 3);
 }
 
-static void test_it_is_refused_in_the_end(void **state)
+static void test_it_is_refused_in_the_end(void **)
 {
-	(void)state;
 	DOES("call", SYN_FROM(host, 1));
 	DOES("", take(host, IPPROTO_UDP, 2, 0, 0));
 	int64_t end = now + HOLD_NS, calls = 0;
@@ -210,9 +202,8 @@ static void test_it_is_refused_in_the_end(void **state)
 	assert_int_equal(hold_waiting(h, WEB), 0);
 }
 
-static void test_bounds(void **state)
+static void test_bounds(void **)
 {
-	(void)state;
 	for (unsigned i = 0; i < 3 * HOLD_MAX; i++) {
 		struct hold_packet p = { .from = HOLD_OUTSIDE,
 			                 .at_once = true,
@@ -234,9 +225,8 @@ static void test_bounds(void **state)
 }
 
 /* Extension headers may stand before the ports; fragments and lengths that lie are not held. */
-static void test_extension_headers(void **state)
+static void test_extension_headers(void **)
 {
-	(void)state;
 	struct hold_head out;
 	uint8_t p[68] = { 0x60, [5] = 28, [6] = IPPROTO_DSTOPTS, [40] = IPPROTO_TCP, [42] = 1, [43] = 4 };
 	p[50] = 80;

@@ -23,18 +23,16 @@ static void check(const char *const *given, const char *want)
 }
 #define CHECK(want, ...) check((const char *const[]){ __VA_ARGS__, NULL }, want)
 
-static void no_two_ranges_overlap(void **state)
+static void no_two_ranges_overlap(void **)
 {
-	(void)state;
 	CHECK("192.0.2.1/0 192.0.2.2/0 ", "192.0.2.1", "192.0.2.2", "192.0.2.1");
 	CHECK("192.0.2.200/0 192.0.2.0/25 ", "192.0.2.1", "192.0.2.200", "192.0.2.64/26", "192.0.2.0/25", "192.0.2.9");
 	CHECK("2001:db8::/64 2001:db9::1/0 ", "2001:db8::1", "2001:db8::/64", "2001:db8::/96", "2001:db9::1");
 	CHECK("::/64 192.0.2.1/0 ", "::/64", "192.0.2.1");
 }
 
-static void what_no_client_dials_is_left_out(void **state)
+static void what_no_client_dials_is_left_out(void **)
 {
-	(void)state;
 	CHECK("10.0.0.0/8 ", "127.0.0.0/8", "::1", "fe80::1", "0.0.0.0/0", "::/0", "10.0.0.0/8");
 }
 

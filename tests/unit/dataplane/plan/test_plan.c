@@ -2,9 +2,8 @@
 /* Desired state and plan: the driver's contents, and the order of changes. */
 #include "tests/unit/dataplane/plan/plan_world.h"
 
-static void test_make_before_break(void **state)
+static void test_make_before_break(void **)
 {
-	(void)state;
 	struct world w = { 0 };
 	char svc[32];
 	desired_apply(&w.desired, base_state());
@@ -41,9 +40,8 @@ static const struct item *former_after(struct world *w, struct dp_delta *d)
 	return plan_table_get(&w->have, &(struct item){ .kind = ITEM_FORMER, .addr = ip_of("10.0.1.6") });
 }
 
-static void test_a_former_address_leads_to_its_service_until_another_has_it(void **state)
+static void test_a_former_address_leads_to_its_service_until_another_has_it(void **)
 {
-	(void)state;
 	struct world w = { .scoped = true };
 	struct ip_addr vip = ip_of("10.0.1.2");
 	struct dp_delta *d = base_state();
@@ -73,9 +71,8 @@ static void test_a_former_address_leads_to_its_service_until_another_has_it(void
 	world_fini(&w);
 }
 
-static void test_replacement_removes_nothing_first(void **state)
+static void test_replacement_removes_nothing_first(void **)
 {
-	(void)state;
 	struct world w = { 0 };
 	desired_apply(&w.desired, base_state());
 	pass(&w);
@@ -93,9 +90,8 @@ static void test_replacement_removes_nothing_first(void **state)
 	world_fini(&w);
 }
 
-static void test_states_and_weights(void **state)
+static void test_states_and_weights(void **)
 {
-	(void)state;
 	struct world w = { 0 };
 	desired_apply(&w.desired, base_state());
 	pass(&w);
@@ -118,9 +114,8 @@ static void test_states_and_weights(void **state)
 	world_fini(&w);
 }
 
-static void test_ranges(void **state)
+static void test_ranges(void **)
 {
-	(void)state;
 	struct world w = { 0 };
 	desired_apply(&w.desired, base_state());
 	struct dp_delta *d = delta(2, false);
@@ -138,9 +133,8 @@ static void test_ranges(void **state)
 	world_fini(&w);
 }
 
-static void test_dead_task_is_out_before_the_manager_knows(void **state)
+static void test_dead_task_is_out_before_the_manager_knows(void **)
 {
-	(void)state;
 	struct world w = { 0 };
 	desired_apply(&w.desired, base_state());
 	pass(&w);
@@ -157,9 +151,8 @@ static void test_dead_task_is_out_before_the_manager_knows(void **state)
 	world_fini(&w);
 }
 
-static void test_host_ports(void **state)
+static void test_host_ports(void **)
 {
-	(void)state;
 	struct world w = { .taken = 8080 };
 	desired_apply(&w.desired, base_state());
 	pass(&w);
@@ -182,9 +175,8 @@ static void test_host_ports(void **state)
 	world_fini(&w);
 }
 
-static void test_a_listener_closes_only_ports_on_its_address(void **state)
+static void test_a_listener_closes_only_ports_on_its_address(void **)
 {
-	(void)state;
 	for (int same = 0; same < 2; same++) {
 		struct world w = { .taken = 53, .taken_at = "127.0.0.53" };
 		struct dp_delta *d = base_state();
@@ -198,9 +190,8 @@ static void test_a_listener_closes_only_ports_on_its_address(void **state)
 	}
 }
 
-static void test_ports_published_twice_and_host_mode(void **state)
+static void test_ports_published_twice_and_host_mode(void **)
 {
-	(void)state;
 	struct world w = { 0 };
 	struct dp_delta *d = base_state();
 	struct dp_service *s = service(d, "api", "blue", "10.0.1.3");
@@ -221,9 +212,8 @@ static void test_ports_published_twice_and_host_mode(void **state)
 	world_fini(&w);
 }
 
-static void test_attached_before_the_manager_says(void **state)
+static void test_attached_before_the_manager_says(void **)
 {
-	(void)state;
 	struct world w = { .n_ifaces = 1 };
 	w.ifaces[0] = (struct plan_iface){ .vni = 0, .ip = ip_of("172.18.0.2") };
 	pass(&w);
@@ -231,9 +221,8 @@ static void test_attached_before_the_manager_says(void **state)
 	world_fini(&w);
 }
 
-static void test_bad_objects_are_said_and_left_out(void **state)
+static void test_bad_objects_are_said_and_left_out(void **)
 {
-	(void)state;
 	struct world w = { 0 };
 	struct dp_delta *d = base_state();
 	node(d, "n3", "not an address");
@@ -252,9 +241,8 @@ static void test_bad_objects_are_said_and_left_out(void **state)
 	world_fini(&w);
 }
 
-static void test_snapshot_round_trip(void **state)
+static void test_snapshot_round_trip(void **)
 {
-	(void)state;
 	struct desired a = { 0 }, b = { 0 };
 	desired_apply(&a, base_state());
 	assert_true(map_has(&a.dirty_nets, "blue"));
@@ -275,9 +263,8 @@ static void test_snapshot_round_trip(void **state)
 }
 
 /* Nothing of an encrypted network is in the tables of a node that would send it in clear. */
-static void test_a_node_that_cannot_encrypt(void **state)
+static void test_a_node_that_cannot_encrypt(void **)
 {
-	(void)state;
 	struct world w = { 0 };
 	struct dp_delta *d = delta(1, true);
 	node(d, "n1", "192.0.2.1");

@@ -29,9 +29,8 @@ static uint32_t weight_at(const struct world *w, const char *addr, bool *spare)
  * web 90, canary 10: the weight is divided between the serving tasks of each. A service with weight 0 or without a part
  * only keeps old flows.
  */
-static void test_split(void **state)
+static void test_split(void **)
 {
-	(void)state;
 	struct world w = { 0 };
 	desired_apply(&w.desired, base_state());
 	struct dp_delta *d = delta(2, false);
@@ -99,9 +98,8 @@ static void set_local(struct world *w, uint64_t version, int local, int state_he
 	pass(w);
 }
 
-static void test_local(void **state)
+static void test_local(void **)
 {
-	(void)state;
 	struct world w = { 0 };
 	desired_apply(&w.desired, base_state());
 	set_local(&w, 2, DP_LOCAL_PREFER, DP_SERVING);
@@ -136,9 +134,8 @@ static void expect_t2(const struct world *w, int state)
 	assert_int_equal(service_item(w)->backends.data[1].state, state);
 }
 
-static void test_silent_nodes(void **state)
+static void test_silent_nodes(void **)
 {
-	(void)state;
 	struct world w = { .scoped = true };
 	desired_apply(&w.desired, base_state());
 	pass(&w);
@@ -156,9 +153,8 @@ static void test_silent_nodes(void **state)
 	world_fini(&w);
 }
 
-static void test_a_short_silence_only_steers(void **state)
+static void test_a_short_silence_only_steers(void **)
 {
-	(void)state;
 	for (int by_leader = 0; by_leader < 2; by_leader++) {
 		struct world w = { 0 };
 		desired_apply(&w.desired, base_state());
@@ -229,9 +225,8 @@ static void expect_takers(const struct world *w, const char *client, const char 
 	assert_string_equal(r && r->sleeper && !*got ? "waits" : got, want);
 }
 
-static void test_split_ranges(void **state)
+static void test_split_ranges(void **)
 {
-	(void)state;
 	struct world w = { .scoped = true };
 	desired_apply(&w.desired, base_state());
 	SPLIT_RANGES(&w, DP_LOCAL_OFF, "10.9.0.0/16", "canary", "10.9.1.0/24", "web", "10.9.2.0/24", "", "::/0",
@@ -275,9 +270,8 @@ static void test_split_ranges(void **state)
 	world_fini(&w);
 }
 
-static void test_split_range_of_a_sleeper(void **state)
+static void test_split_range_of_a_sleeper(void **)
 {
-	(void)state;
 	struct world w = { .scoped = true };
 	desired_apply(&w.desired, base_state());
 	SPLIT_RANGES(&w, DP_LOCAL_OFF, "10.9.0.0/16", "canary");
@@ -295,9 +289,8 @@ static void test_split_range_of_a_sleeper(void **state)
 	world_fini(&w);
 }
 
-static void test_ended_ranges_are_bounded(void **state)
+static void test_ended_ranges_are_bounded(void **)
 {
-	(void)state;
 	struct world w = { .scoped = true };
 	desired_apply(&w.desired, base_state());
 	set_task(&w, "canary", "n2", 8, DP_SERVING);

@@ -143,9 +143,8 @@ static struct dp_delta *random_delta(struct mesh_rng *r, uint64_t version)
 }
 
 /* Two states get the same changes. One plans only what changed, the other everything; the results must be equal. */
-static void test_what_changed_is_enough(void **state)
+static void test_what_changed_is_enough(void **)
 {
-	(void)state;
 	struct mesh_rng rng;
 	struct world some = { .scoped = true }, all = { 0 };
 	mesh_rng_seed(&rng, 5);
@@ -171,9 +170,8 @@ static void test_what_changed_is_enough(void **state)
 }
 
 /* All deltas in order, and a snapshot of the final state, give the same tables. */
-static void test_deltas_converge_to_the_snapshot(void **state)
+static void test_deltas_converge_to_the_snapshot(void **)
 {
-	(void)state;
 	struct mesh_rng rng;
 	mesh_rng_seed(&rng, 42);
 	struct world step = { .scoped = true };
@@ -202,9 +200,8 @@ static void test_deltas_converge_to_the_snapshot(void **state)
 }
 
 /* The snapshot is written in several pieces, and deltas follow it. Many endpoints claim each address. */
-static void test_the_journal_restores_the_state(void **state)
+static void test_the_journal_restores_the_state(void **)
 {
-	(void)state;
 	char dir[] = "/tmp/mesh-journal-XXXXXX", task[16], addr[24];
 	struct desired saved = { 0 }, loaded = { 0 };
 	struct dp_delta *d = base_state();

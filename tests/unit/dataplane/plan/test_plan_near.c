@@ -71,10 +71,9 @@ static const char *chosen(const struct world *w)
 	return text;
 }
 
-static void the_nearest_tasks_that_serve_are_chosen(void **state)
+static void the_nearest_tasks_that_serve_are_chosen(void **)
 {
 	struct world w;
-	(void)state;
 	four_nodes(&w, false);
 	assert_string_equal(chosen(&w), "1");
 	set_task(&w, 1, "web", DP_DRAINING);
@@ -90,10 +89,9 @@ static void the_nearest_tasks_that_serve_are_chosen(void **state)
 	world_fini(&w);
 }
 
-static void the_choice_follows_the_labels_of_nodes(void **state)
+static void the_choice_follows_the_labels_of_nodes(void **)
 {
 	struct world w;
-	(void)state;
 	four_nodes(&w, false);
 	set_task(&w, 1, "web", DP_STARTING);
 	set_zone(&w, 4, "east");
@@ -106,10 +104,9 @@ static void the_choice_follows_the_labels_of_nodes(void **state)
 	world_fini(&w);
 }
 
-static void a_split_keeps_its_weights(void **state)
+static void a_split_keeps_its_weights(void **)
 {
 	struct world w;
-	(void)state;
 	four_nodes(&w, true);
 	assert_string_equal(chosen(&w), "134");
 	set_zone(&w, 4, "east");
@@ -118,11 +115,10 @@ static void a_split_keeps_its_weights(void **state)
 	world_fini(&w);
 }
 
-static void a_split_keeps_its_weights_while_a_task_is_ejected(void **state)
+static void a_split_keeps_its_weights_while_a_task_is_ejected(void **)
 {
 	struct world w;
 	struct dp_delta *d = delta(2, false);
-	(void)state;
 	four_nodes(&w, true);
 	endpoint(d, "t3", "blue", "canary", "n3", "10.0.1.13", DP_SERVING);
 	*LIST_ADD(&d->changes.v[0].endpoint->ports) = (struct dp_port_state){ 80, DP_PORT_HUNG };

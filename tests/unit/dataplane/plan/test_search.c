@@ -27,9 +27,8 @@ static struct ebpf_search seen_by(unsigned node, unsigned nodes, unsigned tasks,
 	return search_from(&self, b, tasks);
 }
 
-static void a_packet_visits_each_node_once_and_returns(void **state)
+static void a_packet_visits_each_node_once_and_returns(void **)
 {
-	(void)state;
 	for (unsigned nodes = 2; nodes <= 12; nodes++)
 		for (unsigned start = 0; start < nodes; start++) {
 			unsigned at = start, visited = 0;
@@ -43,9 +42,8 @@ static void a_packet_visits_each_node_once_and_returns(void **state)
 		}
 }
 
-static void only_nodes_that_may_have_connections_count(void **state)
+static void only_nodes_that_may_have_connections_count(void **)
 {
-	(void)state;
 	assert_int_equal(seen_by(0, 1, 3, DP_SERVING).steps, 0);
 	assert_int_equal(seen_by(1, 2, 4, DP_STARTING).steps, 0);
 	assert_int_equal(seen_by(1, 3, 6, DP_STARTING).steps, 2);

@@ -14,18 +14,16 @@ static const char *order_of(const uint32_t *weights, size_t n)
 	return text;
 }
 
-static void test_turns_are_spread_by_weight(void **state)
+static void test_turns_are_spread_by_weight(void **)
 {
-	(void)state;
 	assert_string_equal(order_of(NULL, 0), "");
 	assert_string_equal(order_of((uint32_t[]){ 0, 0, 0 }, 3), "abc");
 	assert_string_equal(order_of((uint32_t[]){ 100, 100, 100 }, 3), "abc");
 	assert_string_equal(order_of((uint32_t[]){ 300, 200 }, 2), "abaab");
 }
 
-static void test_a_round_is_bounded_and_has_everyone(void **state)
+static void test_a_round_is_bounded_and_has_everyone(void **)
 {
-	(void)state;
 	const uint32_t weights[] = { UINT32_MAX, 1, UINT32_MAX / 2 };
 	size_t count[3] = { 0 };
 	CLEAN_VEC struct turns t = { 0 };

@@ -19,38 +19,33 @@ static struct world {
 static const struct abi_stream stream = { .node = NODE, .vni = 4097 };
 static const struct abi_stream answers = { .node = NODE, .vni = 4096, .dmac = { 0x02, 0x50, 0, 0, 0, 1 } };
 
-static void send_offer(void *arg, const struct abi_offer *offer, uint64_t token)
+static void send_offer(void *, const struct abi_offer *offer, uint64_t token)
 {
-	(void)arg;
 	assert_int_not_equal(offer->label.tag, 0);
 	w.offered = token;
 	w.offers++;
 }
 
-static void send_segment(void *arg, const struct abi_offer *offer, uint64_t token)
+static void send_segment(void *, const struct abi_offer *offer, uint64_t token)
 {
-	(void)arg;
 	w.port = offer->label.port;
 	w.tested = token;
 	w.segments++;
 }
 
-static void set(void *arg, const struct abi_offer *offer, enum abi_shortcut_state state)
+static void set(void *, const struct abi_offer *offer, enum abi_shortcut_state state)
 {
-	(void)arg;
 	w.entries += state == SHORTCUT_CLOSED;
 	w.entry = (struct abi_shortcut){ .label = offer->label, .state = state };
 }
 
-static struct abi_shortcut get(void *arg, const struct abi_stream *of)
+static struct abi_shortcut get(void *, const struct abi_stream *)
 {
-	(void)arg, (void)of;
 	return w.entry;
 }
 
-static void del(void *arg, const struct abi_stream *of)
+static void del(void *, const struct abi_stream *)
 {
-	(void)arg, (void)of;
 	w.entries--;
 }
 
@@ -82,20 +77,18 @@ static void expect_way(const char *text)
 	assert_string_equal(buf_str(&said), text);
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
 	static const struct offer_ops ops = { send_offer, send_segment, set, get, del };
 	struct mesh_rng rng;
-	(void)state;
 	mesh_rng_seed(&rng, 1);
 	w = (struct world){ .now = NS_PER_SEC, .way = WAY_UNTESTED, .answer = PROBE_ACCEPTED, .passes = true };
 	offers_init(&w.o, &ops, NULL, &(struct abi_stream){ .vni = ABI_PROBE_VNI }, &rng);
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	offers_fini(&w.o);
 	return 0;
 }
@@ -107,9 +100,8 @@ static bool opens(void)
 	return w.entry.state == SHORTCUT_OPEN;
 }
 
-static void a_shortcut_needs_a_probe_that_passed(void **state)
+static void a_shortcut_needs_a_probe_that_passed(void **)
 {
-	(void)state;
 	w.passes = false;
 	run(5);
 	expect_way("tunnel to all nodes: a firewall drops or changes TCP to port 4789");
@@ -124,9 +116,8 @@ static void a_shortcut_needs_a_probe_that_passed(void **state)
 	assert_int_equal(offers_scope(&w.o), SHORTCUTS_FOR_ANSWERS);
 }
 
-static void where_links_segment_tunnels_only_answers_start_tests_and_get_offers(void **state)
+static void where_links_segment_tunnels_only_answers_start_tests_and_get_offers(void **)
 {
-	(void)state;
 	w.way = WAY_OFFLOADED;
 	run(30);
 	assert_false(opens());
@@ -142,9 +133,8 @@ static void where_links_segment_tunnels_only_answers_start_tests_and_get_offers(
 	expect_way("tunnel to all nodes: the link segments tunnels");
 }
 
-static void answers_keep_the_tunnel_until_a_test_passes(void **state)
+static void answers_keep_the_tunnel_until_a_test_passes(void **)
 {
-	(void)state;
 	w.way = WAY_OFFLOADED;
 	w.passes = false;
 	offers_bulk(&w.o, &answers, w.now); /* the node is not known yet */
@@ -158,18 +148,16 @@ static void answers_keep_the_tunnel_until_a_test_passes(void **state)
 	assert_int_equal(offers_scope(&w.o), SHORTCUTS_FOR_ANSWERS);
 }
 
-static void a_stream_from_before_the_first_test_gets_its_offer(void **state)
+static void a_stream_from_before_the_first_test_gets_its_offer(void **)
 {
-	(void)state;
 	assert_false(opens());
 	run(2);
 	deliver();
 	assert_int_equal(w.entry.state, SHORTCUT_OPEN);
 }
 
-static void a_node_that_accepts_nothing_gets_no_segment(void **state)
+static void a_node_that_accepts_nothing_gets_no_segment(void **)
 {
-	(void)state;
 	w.answer = PROBE_OFFER;
 	run(2);
 	expect_way("tunnel to all nodes: the nft driver runs there");
@@ -179,9 +167,8 @@ static void a_node_that_accepts_nothing_gets_no_segment(void **state)
 	assert_int_equal(w.segments, 0);
 }
 
-static void silence_changes_no_way_and_a_lost_offer_is_repeated(void **state)
+static void silence_changes_no_way_and_a_lost_offer_is_repeated(void **)
 {
-	(void)state;
 	run(2);
 	w.answer = PROBE_PLAIN;
 	run(15);
@@ -192,9 +179,8 @@ static void silence_changes_no_way_and_a_lost_offer_is_repeated(void **state)
 	assert_int_equal(w.entry.state, SHORTCUT_OPEN);
 }
 
-static void a_failed_shortcut_rests_and_its_node_is_tested(void **state)
+static void a_failed_shortcut_rests_and_its_node_is_tested(void **)
 {
-	(void)state;
 	run(2);
 	uint16_t port = w.port;
 	run(10);
@@ -210,9 +196,8 @@ static void a_failed_shortcut_rests_and_its_node_is_tested(void **state)
 	assert_true(opens());
 }
 
-static void shortcuts_are_bounded_and_end_when_idle(void **state)
+static void shortcuts_are_bounded_and_end_when_idle(void **)
 {
-	(void)state;
 	run(2);
 	for (uint16_t port = 0; port < 2 * ABI_SHORTCUTS; port++) {
 		offers_bulk(&w.o, &(struct abi_stream){ .node = NODE, .sport = port }, w.now);

@@ -38,11 +38,10 @@ static struct dp_policy_end outside(const char *addr)
 	return end;
 }
 
-static void both_services_decide(void **state)
+static void both_services_decide(void **)
 {
 	struct dp_service *db = service("db"), *web = service("web");
 	struct dp_policy_end to = { .service = db }, from = { .service = web }, nobody = { 0 };
-	(void)state;
 	assert_int_equal(dp_policy_inbound(&to, &from, 5432, false), DP_ALLOW);
 	assert_int_equal(dp_policy_inbound(&to, &from, 5432, true), DP_DENY_DEFAULT);
 	assert_int_equal(dp_policy_inbound(&nobody, &from, 5432, true), DP_DENY_DEFAULT);
@@ -78,12 +77,11 @@ static bool in_table(const struct ebpf_policy *r, bool to, uint64_t who, uint16_
 	return false;
 }
 
-static void the_table_says_the_same(void **state)
+static void the_table_says_the_same(void **)
 {
 	struct mesh_rng rng;
 	struct dp_service *all[SERVICES];
 	char id[8];
-	(void)state;
 	mesh_rng_seed(&rng, 7);
 	for (int round = 0; round < 300; round++) {
 		struct dp_delta *d = XNEW(struct dp_delta);

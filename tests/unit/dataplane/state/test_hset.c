@@ -16,9 +16,8 @@ static void *toggle(struct hset *h, struct thing *t, bool *in)
 }
 
 /* Compares with an array that tells which items are in the set. */
-static void a_set_finds_what_is_in_it(void **state)
+static void a_set_finds_what_is_in_it(void **)
 {
-	(void)state;
 	static struct thing things[3000];
 	static bool in[ARRAY_SIZE(things)];
 	struct hset h = HSET(struct thing, key);

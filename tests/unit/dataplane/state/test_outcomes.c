@@ -13,10 +13,9 @@ static void call(struct task_outcomes *t, enum outcome_peer kind, const char *pe
 			     .kind = kind, .peer = peer, .port = 80, .outcome = outcome, .count = 1, .at_ms = at_ms });
 }
 
-static void an_answer_ends_the_failures_before_it_in_any_order(void **state)
+static void an_answer_ends_the_failures_before_it_in_any_order(void **)
 {
 	SCH_LOCAL(task_outcomes, t);
-	(void)state;
 	call(&t, OUTCOME_SERVICE, "db", OUTCOME_REFUSED, 1000);
 	call(&t, OUTCOME_SERVICE, "db", OUTCOME_ANSWERED, 2500);
 	call(&t, OUTCOME_SERVICE, "db", OUTCOME_REFUSED, 2400);
@@ -28,11 +27,10 @@ static void an_answer_ends_the_failures_before_it_in_any_order(void **state)
 	assert_int_equal(t.calls.v->n[OUTCOME_REFUSED], 4);
 }
 
-static void a_crawler_leaves_room_for_services_and_failures(void **state)
+static void a_crawler_leaves_room_for_services_and_failures(void **)
 {
 	SCH_LOCAL(task_outcomes, t);
 	char peer[32];
-	(void)state;
 	for (unsigned i = 1; i <= 200; i++) {
 		snprintf(peer, sizeof(peer), "192.0.2.%u", i);
 		call(&t, OUTCOME_ADDRESS, peer, OUTCOME_ANSWERED, i);
@@ -45,10 +43,9 @@ static void a_crawler_leaves_room_for_services_and_failures(void **state)
 	assert_string_equal(t.calls.v[OUTCOME_ADDRESSES_MAX + 1].peer, "db");
 }
 
-static void a_series_lasts_through_a_backoff(void **state)
+static void a_series_lasts_through_a_backoff(void **)
 {
 	struct outcome_series s = { 0 };
-	(void)state;
 	outcome_series_add(&s, 1, 1000);
 	assert_false(outcome_series_lasts(&s, 12000, 10000));
 	outcome_series_add(&s, 1, 31000);
@@ -61,10 +58,9 @@ static void reply(struct task_outcomes *t, enum outcome_reply how, uint64_t coun
 	outcomes_add_reply(t, how, &(struct outcome_event){ .port = 80, .count = count, .at_ms = at_ms });
 }
 
-static void clients_are_unanswered_until_one_is_served(void **state)
+static void clients_are_unanswered_until_one_is_served(void **)
 {
 	SCH_LOCAL(task_outcomes, t);
-	(void)state;
 	reply(&t, REPLY_RELEASED, 1, 1100);
 	reply(&t, REPLY_ABANDONED, 4, 1000);
 	reply(&t, REPLY_CUT, 2, 2000);

@@ -6,9 +6,8 @@
 #include "dataplane/state/substitutes.h"
 #include "tests/support/test.h"
 
-static void test_silent_text(void **state)
+static void test_silent_text(void **)
 {
-	(void)state;
 	struct dp_port p[300] = { { IPPROTO_TCP, 0, 1514 }, { IPPROTO_UDP, 0, 1515 }, { IPPROTO_TCP, 0, 1516 } };
 	char text[SILENT_MAX];
 	silent_format(p, 0, text);
@@ -70,9 +69,8 @@ static struct dp_delta *begin(void)
 static const task_id a = { "a" }, x = { "x" };
 static const struct dp_port http = { IPPROTO_TCP, 8080, 80 }, tls = { IPPROTO_TCP, 8443, 443 };
 
-static void test_who_else_serves(void **state)
+static void test_who_else_serves(void **)
 {
-	(void)state;
 	struct desired d = { 0 };
 	struct map down = { 0 };
 	struct dp_delta *delta = begin();
@@ -106,9 +104,8 @@ static void test_who_else_serves(void **state)
 }
 
 /* Tasks of a canary count as tasks of the service that shares its traffic with it. */
-static void test_a_split_is_one_service(void **state)
+static void test_a_split_is_one_service(void **)
 {
-	(void)state;
 	struct desired d = { 0 };
 	struct map down = { 0 };
 	struct dp_delta *delta = begin();
@@ -134,9 +131,8 @@ static void test_a_split_is_one_service(void **state)
 }
 
 /* The last clients of a service that was scaled to 0 or removed delay no successor. */
-static void test_a_stopped_service_has_no_successors(void **state)
+static void test_a_stopped_service_has_no_successors(void **)
 {
-	(void)state;
 	struct desired d = { 0 };
 	for (int stopped = 0; stopped < 2; stopped++) {
 		struct dp_delta *delta = begin();

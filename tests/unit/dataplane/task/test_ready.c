@@ -6,10 +6,9 @@
 #include "dataplane/parts/listeners/ready.h"
 #include "tests/support/test.h"
 
-static void test_listeners_are_sorted_and_bounded(void **state)
+static void test_listeners_are_sorted_and_bounded(void **)
 {
 	struct dp_listeners l = { 0 };
-	(void)state;
 	listeners_add(&l, IPPROTO_UDP, 40000); /* a client's socket */
 	assert_int_equal(l.n, 0);
 	listeners_add(&l, IPPROTO_TCP, 50052);
@@ -78,7 +77,7 @@ static bool serves(const struct row *r)
 	return is;
 }
 
-static void test_rule(void **state)
+static void test_rule(void **)
 {
 	static const struct row rows[] = {
 		{ { 80 }, { 12, 80 }, { 80 }, true, 0, true }, /* an older node has reported the port of mesh-proxy */
@@ -109,7 +108,6 @@ static void test_rule(void **state)
 		{ { 9000 }, { 80, 9000 }, { 80 }, false, 50, false },
 		{ { 9000 }, { 80 }, { 80 }, false, 0, true },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
 		if (serves(&rows[i]) != rows[i].serves)
 			fail_msg("row %zu", i);

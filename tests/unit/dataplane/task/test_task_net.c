@@ -15,11 +15,10 @@ static void add_sender(struct senders *s, const char *ip, uint16_t port, uint16_
 	vec_push(s, ((struct sender){ .ip = ip_of(ip), .port = port, .published = published, .state = state }));
 }
 
-static void test_one_task_gets_a_port_that_differs_from_its_own(void **state)
+static void test_one_task_gets_a_port_that_differs_from_its_own(void **)
 {
 	struct senders s = { 0 };
 	struct buf text = { 0 };
-	(void)state;
 	add_sender(&s, "10.0.1.3", 53, 5353, DP_DRAINING);
 	add_sender(&s, "10.0.1.4", 53, 5353, DP_STARTING);
 	add_sender(&s, "10.0.1.5", 53, 5353, DP_SERVING);
@@ -37,7 +36,7 @@ static void test_one_task_gets_a_port_that_differs_from_its_own(void **state)
 	vec_fini(&s);
 }
 
-static void test_only_flows_in_a_sender_s_way_are_deleted(void **state)
+static void test_only_flows_in_a_sender_s_way_are_deleted(void **)
 {
 	static const struct {
 		const char *src;
@@ -57,7 +56,6 @@ static void test_only_flows_in_a_sender_s_way_are_deleted(void **state)
 	};
 	struct senders was = { 0 }, is = { 0 };
 	struct port_set changed = { 0 };
-	(void)state;
 	add_sender(&was, "10.0.1.4", 53, 5353, 0);
 	add_sender(&was, "10.0.1.7", 99, 99, 0);
 	add_sender(&is, "10.0.1.5", 53, 5353, 0);
@@ -76,13 +74,12 @@ static void test_only_flows_in_a_sender_s_way_are_deleted(void **state)
 
 /* ---- addresses that tasks have left -------------------------------------------------------------- */
 
-static void count(void *arg, const struct ip_addr *ip, bool on)
+static void count(void *arg, const struct ip_addr *, bool on)
 {
-	(void)ip;
 	*(int *)arg += on ? 1 : -1;
 }
 
-static void test_addresses_refuse_until_they_are_used_again(void **state)
+static void test_addresses_refuse_until_they_are_used_again(void **)
 {
 	struct item net = { .kind = ITEM_NETWORK,
 		            .network = { 7, ip_of("10.1.0.0"), .prefix = 16, .net6 = ip_of("fd00:1::") } };
@@ -93,7 +90,6 @@ static void test_addresses_refuse_until_they_are_used_again(void **state)
 	struct gone g = { 0 };
 	int refusing = 0;
 	struct gone_sink to = { count, &refusing };
-	(void)state;
 	plan_table_put(&have, item_dup(&net));
 	for (size_t i = 0; i < ARRAY_SIZE(owners); i++) {
 		gone_note(&g, &have, &(struct plan_op){ .del = true, .item = &ep }, &to);
@@ -129,11 +125,10 @@ static void test_addresses_refuse_until_they_are_used_again(void **state)
 
 /* ---- gateways ------------------------------------------------------------------------------------ */
 
-static void test_a_bridge_network_s_subnets_lack_only_its_gateway(void **state)
+static void test_a_bridge_network_s_subnets_lack_only_its_gateway(void **)
 {
 	struct ebpf_network n = { 0x1000000, ip_of("10.1.2.0"), ip_of("10.1.2.77"), 24 };
 	struct subnets all = { 0 };
-	(void)state;
 	subnets_of(&n, &all);
 	for (unsigned last = 0; last < 256; last++) {
 		struct ip_addr ip = n.subnet;

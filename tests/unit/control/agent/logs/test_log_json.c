@@ -26,10 +26,9 @@ static void read_back(int64_t tail, struct buf *out)
 	log_reader_close(&r);
 }
 
-static void records_are_dockers(void **state)
+static void records_are_dockers(void **)
 {
 	struct buf b = { 0 };
-	(void)state;
 	reopen((struct logw_conf){ .json = json, .attrs = "{\"tag\":\"}\\\"\"}" });
 	logw_put(&w, 1, "\"é\"\t\\\r\nend", 11, SOME_TIME);
 	logw_end(&w, SOME_TIME);
@@ -42,10 +41,9 @@ static void records_are_dockers(void **state)
 }
 
 /* Every line is JSON for a shipper, and "docker logs" still gives each byte back. */
-static void any_bytes_come_back(void **state)
+static void any_bytes_come_back(void **)
 {
 	struct buf all = { 0 }, b = { 0 };
-	(void)state;
 	for (uint32_t i = 0, x = 1; i < 100000; i++)
 		buf_put_u8(&all, (uint8_t)((x = x * 1664525 + 1013904223) >> 24));
 	buf_puts(&all, "\\ufffd \xef\xbf\xbd\n");
@@ -86,13 +84,12 @@ static void expect_lines(int64_t tail, int from, int to)
 	buf_fini(&want);
 }
 
-static void an_earlier_release_wrote_first(void **state)
+static void an_earlier_release_wrote_first(void **)
 {
 	static const char old[] = "2023-11-14T22:13:20.000000001Z stdout F line 0\n";
 	struct log_reader follower;
 	struct log_rec rec;
 	int followed = 0;
-	(void)state;
 	assert_int_equal(fs_write("log", old, strlen(old), 0640, FS_CACHED, NULL), 0);
 	log_reader_open(&follower, dir, json, -1);
 	reopen((struct logw_conf){ .max = 1000, .files = 5 });

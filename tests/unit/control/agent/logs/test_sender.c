@@ -96,9 +96,8 @@ static void expect_lines(int fd, int from, int to)
 	}
 }
 
-static void lines_wait_for_the_receiver_and_the_next_daemon(void **state)
+static void lines_wait_for_the_receiver_and_the_next_daemon(void **)
 {
-	(void)state;
 	reopen((struct logw_conf){ .max = 2000, .files = 100, .json = json, .next = sender_next_number(json) });
 	write_lines(0, 300);
 	begin(NULL);
@@ -124,10 +123,9 @@ static void lines_wait_for_the_receiver_and_the_next_daemon(void **state)
 }
 
 /* The receiver reads nothing until the files have been replaced many times. */
-static void each_line_is_sent_or_counted(void **state)
+static void each_line_is_sent_or_counted(void **)
 {
 	int next = 0, said = 0;
-	(void)state;
 	CLEAN_CLOSE int fd = receiver(SOCK_DGRAM);
 	reopen((struct logw_conf){ .max = 20000, .files = 2, .json = json, .next = 1 });
 	begin(NULL);
@@ -150,9 +148,8 @@ static void each_line_is_sent_or_counted(void **state)
 	assert_int_equal(counts.sent, 20000 - said);
 }
 
-static void a_removed_container_is_given_up(void **state)
+static void a_removed_container_is_given_up(void **)
 {
-	(void)state;
 	reopen((struct logw_conf){ .json = json, .next = 1 });
 	write_lines(0, 50);
 	begin(NULL);
@@ -163,11 +160,10 @@ static void a_removed_container_is_given_up(void **state)
 }
 
 /* The first connection ends without an acknowledgement, so the second gets the same message. */
-static void unacknowledged_lines_are_sent_again(void **state)
+static void unacknowledged_lines_are_sent_again(void **)
 {
 	char message[2][4096];
 	ssize_t n[2];
-	(void)state;
 	CLEAN_CLOSE int listener = receiver(SOCK_STREAM);
 	reopen((struct logw_conf){ .json = json, .next = 1 });
 	write_lines(0, 3);
@@ -187,9 +183,8 @@ static void unacknowledged_lines_are_sent_again(void **state)
 	assert_int_equal(counts.sent, 3);
 }
 
-static void a_closed_connection_loses_no_line(void **state)
+static void a_closed_connection_loses_no_line(void **)
 {
-	(void)state;
 	CLEAN_CLOSE int listener = receiver(SOCK_STREAM);
 	reopen((struct logw_conf){ .json = json, .next = 1 });
 	begin(NULL);

@@ -54,11 +54,10 @@ static void refuse(const char *text, const char *want)
 	filters_clear(&f);
 }
 
-static void both_encodings(void **state)
+static void both_encodings(void **)
 {
 	static const char *const texts[] = { "{\"name\":{\"web\":true,\"db\":true,\"no\":false}}",
 		                             "{\"name\":[\"web\",\"db\"]}" };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
 		struct filters f = parse(texts[i]);
 		assert_true(filters_match(&f, &(struct facts){ .name = "web" }));
@@ -70,7 +69,7 @@ static void both_encodings(void **state)
 }
 
 /* For each way to match, a filter that matches and one that does not. */
-static void each_filter_has_its_effect(void **state)
+static void each_filter_has_its_effect(void **)
 {
 	static const char *const fits[] = {
 		"{\"name\":[\"web\"]}",
@@ -140,7 +139,6 @@ static void each_filter_has_its_effect(void **state)
 	strs_add(&o.tags, "localhost:5000/x:2");
 	strs_add(&o.ports, "443/tcp");
 	strs_add(&o.ports, "80/tcp");
-	(void)state;
 	smap_set(&labels, "a", "x");
 	smap_set(&labels, "b", "1");
 	for (size_t i = 0; i < ARRAY_SIZE(fits) + ARRAY_SIZE(others); i++) {
@@ -158,18 +156,16 @@ static void each_filter_has_its_effect(void **state)
 	smap_clear(&labels);
 }
 
-static int stands_at(void *arg, const char *value, int64_t *at, struct mesh_err *err)
+static int stands_at(void *, const char *value, int64_t *at, struct mesh_err *err)
 {
-	(void)arg;
 	*at = 5;
 	return streq(value, "five") ? 0 : mesh_fail(err, MESH_E_NOT_FOUND, "no such thing: %s", value);
 }
 
-static void before_and_since_ask_where_that_is(void **state)
+static void before_and_since_ask_where_that_is(void **)
 {
 	struct mesh_err err = { 0 };
 	struct filters f = parse("{\"before\":[\"five\"]}");
-	(void)state;
 	assert_int_equal(filters_refer(&f, "before", stands_at, NULL, &err), 0);
 	assert_int_equal(filters_refer(&f, "since", stands_at, NULL, &err), 0);
 	assert_true(filters_match(&f, &(struct facts){ .created = 4 }));
@@ -186,10 +182,9 @@ static void before_and_since_ask_where_that_is(void **state)
 	filters_clear(&f);
 }
 
-static void nothing_is_no_filter(void **state)
+static void nothing_is_no_filter(void **)
 {
 	static const char *const texts[] = { NULL, "", "{}", "{\"name\":{}}", "{\"like\":[]}", "{\"until\":[]}" };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
 		struct filters f = parse(texts[i]);
 		assert_true(filters_match(&f, &(struct facts){ .name = "x" }));
@@ -198,9 +193,8 @@ static void nothing_is_no_filter(void **state)
 	}
 }
 
-static void nonsense_is_refused(void **state)
+static void nonsense_is_refused(void **)
 {
-	(void)state;
 	refuse("{\"nix\":[\"a\"]}", "invalid filter 'nix'");
 	refuse("[]", "expected an object");
 	refuse("{", "invalid JSON");

@@ -5,7 +5,7 @@
 #include "control/api/common/logs.h"
 #include "tests/support/test.h"
 
-static void test_status(void **state)
+static void test_status(void **)
 {
 	static const struct {
 		struct agent_container c;
@@ -20,7 +20,6 @@ static void test_status(void **state)
 		{ { .restarting = true }, "Restarting (0) Less than a second ago" },
 		{ { .created_at = 20, .state = MD_TASK_REJECTED }, "Exited (0) 40 seconds ago" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
 		struct agent_container c = table[i].c;
 		char text[96];
@@ -33,7 +32,7 @@ static void test_status(void **state)
 }
 
 /* What docker start waits for. */
-static void a_process_has_settled(void **state)
+static void a_process_has_settled(void **)
 {
 	static const struct {
 		const char *stat;
@@ -47,13 +46,12 @@ static void a_process_has_settled(void **state)
 		{ "7 (sh) Z 1 7 7 0 -1 4194304 1 0 0 0 0 0 0", true },
 		{ "", true }, /* it has ended */
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++)
 		assert_int_equal(process_settled(table[i].stat), table[i].settled);
 }
 
 /* docker logs --details, with --log-opt env=LEVEL,no --log-opt labels=team */
-static void details_have_the_chosen_variables(void **state)
+static void details_have_the_chosen_variables(void **)
 {
 	struct md_driver log = { 0 };
 	struct md_container_spec c = { 0 };
@@ -66,7 +64,6 @@ static void details_have_the_chosen_variables(void **state)
 	struct log_request q = { .details = true, .tty = true };
 	struct api_log_line l = { .node = "n", .service = "s", .task = "t", .text = "hi", .n = 2 };
 	struct buf b = { 0 }, out = { 0 };
-	(void)state;
 	log_chosen(&b, &t);
 	assert_string_equal(buf_str(&b), "LEVEL=info,team=a%20b");
 	l.chosen = buf_str(&b);

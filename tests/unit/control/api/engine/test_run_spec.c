@@ -19,9 +19,8 @@ static int read_text(const char *text, struct md_task *t, struct mesh_err *err)
 	return rc;
 }
 
-static void everything(void **state)
+static void everything(void **)
 {
-	(void)state;
 	struct md_task t = { 0 };
 	struct mesh_err err = { 0 };
 	int rc = read_text(
@@ -56,9 +55,8 @@ static void everything(void **state)
 	sch_clear(&md_task_schema, &t);
 }
 
-static void refusals(void **state)
+static void refusals(void **)
 {
-	(void)state;
 	static const struct {
 		const char *body, *text;
 		int code;
@@ -169,9 +167,8 @@ static void refusals(void **state)
 }
 
 /* A list that is not given keeps the usual paths; --privileged hides only those that are named. */
-static void system_paths(void **state)
+static void system_paths(void **)
 {
-	(void)state;
 	static const struct {
 		const char *host;
 		bool own;
@@ -195,9 +192,8 @@ static void system_paths(void **state)
 	}
 }
 
-static void restarts(void **state)
+static void restarts(void **)
 {
-	(void)state;
 	struct again_exit failed = { .code = 1, .ran = true }, ended = { .ran = true };
 	struct md_attachment_spec s = { .again = MD_AGAIN_NO };
 	assert_int_equal(again_after(&s, &failed), -1);
@@ -227,9 +223,8 @@ static void restarts(void **state)
 	assert_int_equal(again_after(&s, &ended), -1);
 }
 
-static void names(void **state)
+static void names(void **)
 {
-	(void)state;
 	struct mesh_err err = { 0 };
 	assert_int_equal(run_name_check("web_1.a-b", &err), 0);
 	assert_int_not_equal(run_name_check("-x", &err), 0);

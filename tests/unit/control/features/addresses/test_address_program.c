@@ -15,9 +15,8 @@ static uv_loop_t loop;
 static struct addresses *all;
 static unsigned ended; /* calls */
 
-static void on_changed(void *arg)
+static void on_changed(void *)
 {
-	(void)arg;
 	ended++;
 }
 
@@ -29,9 +28,8 @@ static void write_file(const char *path, const char *text)
 	fclose(f);
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	strcpy(dir, "/tmp/mesh-address-XXXXXX");
 	assert_non_null(mkdtemp(dir));
 	snprintf(program, sizeof(program), "%s/program", dir);
@@ -48,9 +46,8 @@ static int setup(void **state)
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	addresses_node.close(all);
 	uv_run(&loop, UV_RUN_DEFAULT);
 	unlink(program);
@@ -91,9 +88,8 @@ static void assert_error(const char *want)
 	sch_clear(&md_node_description_schema, &d);
 }
 
-static void test_the_program_hears_each_change_once_and_in_order(void **state)
+static void test_the_program_hears_each_change_once_and_in_order(void **)
 {
-	(void)state;
 	report(DP_ADDRESS_STANDBY, 0, false);
 	assert_calls("");
 	report(DP_ADDRESS_HELD, 1, false);
@@ -108,9 +104,8 @@ static void test_the_program_hears_each_change_once_and_in_order(void **state)
 	assert_calls("take " VIP "\nrelease " VIP "\n");
 }
 
-static void test_a_call_that_fails_is_reported_and_repeated(void **state)
+static void test_a_call_that_fails_is_reported_and_repeated(void **)
 {
-	(void)state;
 	write_file(broken, "");
 	report(DP_ADDRESS_HELD, 1, false);
 	while (!ended)
@@ -121,9 +116,8 @@ static void test_a_call_that_fails_is_reported_and_repeated(void **state)
 	assert_error(NULL);
 }
 
-static void test_a_missing_program_is_named(void **state)
+static void test_a_missing_program_is_named(void **)
 {
-	(void)state;
 	unlink(program);
 	report(DP_ADDRESS_HELD, 1, false);
 	while (!ended)
@@ -131,9 +125,8 @@ static void test_a_missing_program_is_named(void **state)
 	assert_error("/program: no such file");
 }
 
-static void test_only_a_machine_that_stops_waits_for_old_connections_and_the_cloud(void **state)
+static void test_only_a_machine_that_stops_waits_for_old_connections_and_the_cloud(void **)
 {
-	(void)state;
 	assert_false(addresses_node.awaited(all, true, 0));
 	report(DP_ADDRESS_HELD, 1, true);
 	assert_calls("take " VIP "\n");

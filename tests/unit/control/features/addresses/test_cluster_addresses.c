@@ -33,9 +33,8 @@ static void add_node(const char *name, const char *addr)
 }
 
 /* The first node has never connected, and far is on another link. */
-static int open_world(void **state)
+static int open_world(void **)
 {
-	(void)state;
 	world_open(&w, 1);
 	EDIT_NODE("n0", (free(TAKE(n->description.hostname)), n->status.state = MD_NODE_UNKNOWN));
 	add_node("n1", "192.0.2.11/24");
@@ -45,9 +44,8 @@ static int open_world(void **state)
 	return 0;
 }
 
-static int close_world(void **state)
+static int close_world(void **)
 {
-	(void)state;
 	strs_clear(&warnings);
 	world_close(&w);
 	return 0;
@@ -174,7 +172,7 @@ static void assert_finding(const char *part)
 	findings_fini(&f);
 }
 
-static void test_what_cannot_be_an_address_is_refused(void **state)
+static void test_what_cannot_be_an_address_is_refused(void **)
 {
 	static const char *const cases[][2] = {
 		{ "", "is no address" },
@@ -196,7 +194,6 @@ static void test_what_cannot_be_an_address_is_refused(void **state)
 		{ "192.0.2.0", "broadcast" },
 		{ "10.255.255.9", "of network 'ingress'" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		assert_true(create(cases[i][0]) < 0);
 		assert_has(err.msg, cases[i][1]);
@@ -213,9 +210,8 @@ static void test_what_cannot_be_an_address_is_refused(void **state)
 	}
 }
 
-static void test_a_new_one_is_checked_by_the_nodes_of_its_link(void **state)
+static void test_a_new_one_is_checked_by_the_nodes_of_its_link(void **)
 {
-	(void)state;
 	assert_int_equal(create(VIP), 0);
 	assert_string_equal(picture(VIP), "n1 n2 n3, held by , turn 0");
 	assert_int_equal(warnings.n, 0);
@@ -236,9 +232,8 @@ static void test_a_new_one_is_checked_by_the_nodes_of_its_link(void **state)
 	assert_finding("no node that is ready holds");
 }
 
-static void test_a_drill_misses_no_address(void **state)
+static void test_a_drill_misses_no_address(void **)
 {
-	(void)state;
 	create_held(VIP);
 	EDIT_NODE("n1", n->status.state = MD_NODE_DOWN);
 	EDIT_NODE("n2", n->status.state = MD_NODE_DOWN);
@@ -252,9 +247,8 @@ static void test_a_drill_misses_no_address(void **state)
 	assert_finding(NULL);
 }
 
-static void test_one_that_nobody_checks_goes(void **state)
+static void test_one_that_nobody_checks_goes(void **)
 {
-	(void)state;
 	assert_int_equal(create(VIP), 0);
 	world_new_leader(&w);
 	pass(ADDRESS_CHECK_NS);
@@ -264,9 +258,8 @@ static void test_one_that_nobody_checks_goes(void **state)
 	assert_int_equal(w.wake, INT64_MAX);
 }
 
-static void test_the_order_follows_takeovers_whatever_a_dead_node_has_said(void **state)
+static void test_the_order_follows_takeovers_whatever_a_dead_node_has_said(void **)
 {
-	(void)state;
 	create_held(VIP);
 	assert_string_equal(picture(VIP), "n1 n2 n3, held by n1, turn 0");
 	assert_finding(NULL);
@@ -290,9 +283,8 @@ static void test_the_order_follows_takeovers_whatever_a_dead_node_has_said(void 
 	assert_finding(NULL);
 }
 
-static void test_a_move_ends_when_the_target_holds_it_or_fails_to(void **state)
+static void test_a_move_ends_when_the_target_holds_it_or_fails_to(void **)
 {
-	(void)state;
 	create_held(VIP);
 	assert_int_equal(move("n1"), 0);
 	assert_true(move("far") < 0);
@@ -313,18 +305,16 @@ static void test_a_move_ends_when_the_target_holds_it_or_fails_to(void **state)
 	assert_string_equal(get(VIP)->reason, "n1 did not take it");
 }
 
-static void test_a_move_after_a_restore_has_a_turn_that_no_node_has_seen(void **state)
+static void test_a_move_after_a_restore_has_a_turn_that_no_node_has_seen(void **)
 {
-	(void)state;
 	create_held(VIP);
 	EDIT_NODE("n2", n->description.addresses.v[0].turn = 7);
 	assert_int_equal(move("n3"), 0);
 	assert_int_equal(get(VIP)->turn, 8);
 }
 
-static void test_a_drain_spreads_addresses_and_leaves_none_without_a_node(void **state)
+static void test_a_drain_spreads_addresses_and_leaves_none_without_a_node(void **)
 {
-	(void)state;
 	create_held(VIP);
 	create_held("192.0.2.51");
 	assert_string_equal(picture("192.0.2.51"), "n2 n1 n3, held by n2, turn 0");
@@ -348,9 +338,8 @@ static void test_a_drain_spreads_addresses_and_leaves_none_without_a_node(void *
 	assert_string_equal(picture(VIP), "n1, held by n2, turn 3 to n1");
 }
 
-static void test_a_node_whose_proxy_is_broken_comes_last(void **state)
+static void test_a_node_whose_proxy_is_broken_comes_last(void **)
 {
-	(void)state;
 	create_held(VIP);
 	create_routed("198.51.100.50");
 	EDIT_NODE("n2", str_set(&n->description.proxy_problem, "port 80 is taken"));
@@ -363,9 +352,8 @@ static void test_a_node_whose_proxy_is_broken_comes_last(void **state)
 	assert_int_equal(get("198.51.100.50")->nodes.n, 4);
 }
 
-static void test_the_list_of_nodes_is_bounded_and_prefers_those_that_run(void **state)
+static void test_the_list_of_nodes_is_bounded_and_prefers_those_that_run(void **)
 {
-	(void)state;
 	for (int i = 0; i < ADDRESS_NODES_MAX; i++) {
 		CLEAN_FREE char *name = xasprintf("m%d", i), *addr = xasprintf("192.0.2.%d/24", 100 + i);
 		add_node(name, addr);
@@ -378,10 +366,9 @@ static void test_the_list_of_nodes_is_bounded_and_prefers_those_that_run(void **
 	assert_string_equal(get(VIP)->nodes.v[0], world_node(&w, "m31")->meta.id);
 }
 
-static void test_networks_keep_clear_of_a_routed_one(void **state)
+static void test_networks_keep_clear_of_a_routed_one(void **)
 {
 	struct md_network_spec spec = { .name = xstrdup("blue"), .ipam = sch_new(&md_ipam_options_schema) };
-	(void)state;
 	assert_int_equal(create("10.0.16.9"), 0);
 	assert_true(get("10.0.16.9")->routed);
 	assert_has(warnings.v[0], "so it is routed");
@@ -410,9 +397,8 @@ static void name_on_vip(struct md_service_spec *s)
 	smap_set(&s->labels, MD_LABEL_ADDRESSES, VIP);
 }
 
-static void test_one_that_a_service_names_is_removed_only_by_force(void **state)
+static void test_one_that_a_service_names_is_removed_only_by_force(void **)
 {
-	(void)state;
 	create_held(VIP);
 	world_add_service(&w, "web", 1, on_vip);
 	world_add_service(&w, "shop", 1, name_on_vip);
@@ -424,9 +410,8 @@ static void test_one_that_a_service_names_is_removed_only_by_force(void **state)
 	assert_null(get(VIP));
 }
 
-static void test_doctor_names_other_machines_and_a_failing_program(void **state)
+static void test_doctor_names_other_machines_and_a_failing_program(void **)
 {
-	(void)state;
 	create_held(VIP);
 	EDIT_NODE("n1", smap_set(&n->description.address_errors, VIP, "take: exit status 1: no token"));
 	assert_finding("no token");
@@ -441,9 +426,8 @@ static void from_vip(struct md_service_spec *s)
 	smap_set(&s->labels, "mesh.egress", VIP);
 }
 
-static void test_senders_keep_their_ports(void **state)
+static void test_senders_keep_their_ports(void **)
 {
-	(void)state;
 	create_held(VIP);
 	world_add_service(&w, "web", 5, NULL);
 	world_run(&w);
@@ -479,10 +463,9 @@ static const char *admit(const char *address, const char *network)
 	return "admitted";
 }
 
-static void test_a_way_out_that_could_leak_is_refused(void **state)
+static void test_a_way_out_that_could_leak_is_refused(void **)
 {
 	static const char *const bad[] = { "", "::", "n1", VIP ",", VIP "/24", VIP ",192.0.2.51" };
-	(void)state;
 	create_held(VIP);
 	assert_has(admit(VIP, NULL), "admitted");
 	assert_has(admit(VIP, "host"), "use an overlay");
@@ -511,11 +494,10 @@ static void answers_everywhere(struct md_service_spec *s)
 	smap_set(&s->labels, MD_LABEL_ADDRESSES, "0.0.0.0/0");
 }
 
-static void test_clients_of_an_encrypted_service_leave_a_node_that_cannot_encrypt(void **state)
+static void test_clients_of_an_encrypted_service_leave_a_node_that_cannot_encrypt(void **)
 {
 	static const char routed[] = "198.51.100.50";
 	char id[MESH_ID_LEN + 1];
-	(void)state;
 	create_held(VIP);
 	create_routed(routed);
 	struct store_tx *tx = begin();

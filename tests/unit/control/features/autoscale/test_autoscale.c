@@ -26,7 +26,7 @@ static struct md_service service(uint64_t replicas, const char *labels)
 	return s;
 }
 
-static void labels(void **state)
+static void labels(void **)
 {
 	static const struct {
 		const char *labels, *error; /* NULL: accepted */
@@ -54,7 +54,6 @@ static void labels(void **state)
 		{ "mesh.autoscale=1-5 mesh.autoscale.idle=1m",
 		  "label mesh.autoscale.idle: means nothing while mesh.autoscale keeps 1 tasks" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct md_service s = service(1, rows[i].labels);
 		struct md_labels t;
@@ -68,11 +67,10 @@ static void labels(void **state)
 	}
 }
 
-static void defaults(void **state)
+static void defaults(void **)
 {
 	struct md_service s = service(1, "mesh.autoscale=2-20");
 	struct md_autoscale a;
-	(void)state;
 	assert_true(md_autoscale_of(&s.spec, &a));
 	assert_int_equal(a.connections, MD_SCALE_CONNECTIONS);
 	assert_int_equal(a.cpu, MD_SCALE_CPU);
@@ -86,12 +84,11 @@ static void defaults(void **state)
 	sch_clear(&md_service_schema, &s);
 }
 
-static void what_no_node_can_do_is_refused(void **state)
+static void what_no_node_can_do_is_refused(void **)
 {
 	struct world w;
 	struct mesh_err err = { 0 };
 	struct md_service s = service(1, "mesh.autoscale=0-5 mesh.autoscale.latency=20ms");
-	(void)state;
 	world_open(&w, 1);
 	(void)world_add_node(&w, "n1");
 	assert_int_equal(check_spec(w.s, &s.spec, "", &err), 0);
@@ -116,10 +113,9 @@ static void follow(struct md_service *s, uint64_t target)
 	assert_int_equal(md_service_wanted(s), target);
 }
 
-static void the_number_follows_the_labels(void **state)
+static void the_number_follows_the_labels(void **)
 {
 	struct md_service s = service(3, "mesh.autoscale=2-20");
-	(void)state;
 	follow(&s, 3);
 	smap_set(&s.spec.labels, "mesh.autoscale", "5-20");
 	follow(&s, 5);
@@ -254,10 +250,9 @@ static void pass(struct run *r, int seconds)
 		second(r);
 }
 
-static void a_burst_is_met_at_once_and_left_slowly(void **state)
+static void a_burst_is_met_at_once_and_left_slowly(void **)
 {
 	struct run r;
-	(void)state;
 	begin(&r, 1, "mesh.autoscale=1-20 mesh.autoscale.connections=100");
 	pass(&r, 30);
 	assert_int_equal(r.ups + r.downs, 0);
@@ -281,10 +276,9 @@ static void a_burst_is_met_at_once_and_left_slowly(void **state)
 	assert_int_equal(r.ups + r.downs, 2);
 }
 
-static void an_ejected_task_carries_no_load(void **state)
+static void an_ejected_task_carries_no_load(void **)
 {
 	struct run r;
-	(void)state;
 	begin(&r, 2, "mesh.autoscale=1-20 mesh.autoscale.connections=100");
 	r.clients = 150;
 	r.in.ejected = 1;
@@ -301,10 +295,9 @@ static void an_ejected_task_carries_no_load(void **state)
 }
 
 /* Clients that wait for slow tasks hide how many they are, until there are more tasks. */
-static void busy_tasks_hide_the_need(void **state)
+static void busy_tasks_hide_the_need(void **)
 {
 	struct run r;
-	(void)state;
 	begin(&r, 1, "mesh.autoscale=1-20 mesh.autoscale.requests=500");
 	r.asks = 5000;
 	r.takes = 2000;
@@ -316,9 +309,8 @@ static void busy_tasks_hide_the_need(void **state)
 }
 
 /* CPU at the limit, and no clients: nothing tells how much there is to do, until the tasks are enough. */
-static void work_without_clients_takes_two_steps(void **state)
+static void work_without_clients_takes_two_steps(void **)
 {
-	(void)state;
 	for (uint64_t tasks = 1; tasks <= 6; tasks++) {
 		for (double times = 1.4; times <= 7.5; times += 0.1) { /* as many tasks as are needed */
 			struct run r;
@@ -407,10 +399,9 @@ static void serve(struct run *r, struct crowd *c)
 	decided(r, &now);
 }
 
-static void clients_that_wait_show_what_is_missing(void **state)
+static void clients_that_wait_show_what_is_missing(void **)
 {
 	static const double limits[] = { 0.25, 0.5, 1, 0 }, each[] = { 0.002, 0.02, 0.1 }, pauses[] = { 0.1, 1, 10 };
-	(void)state;
 	for (unsigned i = 0; i < 540; i++) {
 		struct run r;
 		struct crowd c = { .kind = i % 3, .each = each[i / 12 % 3], .pause = pauses[i / 36 % 3] };
@@ -433,10 +424,9 @@ static void clients_that_wait_show_what_is_missing(void **state)
 	}
 }
 
-static void slow_connections_teach_what_a_task_takes(void **state)
+static void slow_connections_teach_what_a_task_takes(void **)
 {
 	struct run r;
-	(void)state;
 	begin(&r, 1, "mesh.autoscale=1-20 mesh.autoscale.latency=20ms mesh.autoscale.down=30s");
 	r.asks = 3000;
 	r.takes = 1000;
@@ -452,10 +442,9 @@ static void slow_connections_teach_what_a_task_takes(void **state)
 }
 
 /* As on nodes with the data plane nft, in a cluster where others can measure it. */
-static void connections_that_nobody_times_take_nothing_away(void **state)
+static void connections_that_nobody_times_take_nothing_away(void **)
 {
 	struct run r;
-	(void)state;
 	begin(&r, 5, "mesh.autoscale=1-20 mesh.autoscale.latency=20ms mesh.autoscale.down=30s");
 	r.untimed = true;
 	r.asks = 3000;
@@ -474,10 +463,9 @@ static void connections_that_nobody_times_take_nothing_away(void **state)
 }
 
 /* Each task needs all CPU that it may have for a while after its start, with clients or without. */
-static void starting_is_no_load(void **state)
+static void starting_is_no_load(void **)
 {
 	struct run r;
-	(void)state;
 	begin(&r, 2, "mesh.autoscale=2-20");
 	r.in.since = r.s * NS_PER_SEC;
 	r.in.cpu_limit = 500;
@@ -495,10 +483,9 @@ static void starting_is_no_load(void **state)
 	assert_int_equal(r.in.target, 4);
 }
 
-static void tasks_that_start_slowly_are_waited_for(void **state)
+static void tasks_that_start_slowly_are_waited_for(void **)
 {
 	struct run r;
-	(void)state;
 	begin(&r, 2, "mesh.autoscale=2-20 mesh.autoscale.cpu=70% mesh.autoscale.down=30s");
 	r.boot = 180;
 	r.in.cpu_limit = 1000;
@@ -510,10 +497,9 @@ static void tasks_that_start_slowly_are_waited_for(void **state)
 	assert_in_range(r.turns, 0, 1);
 }
 
-static void a_day_goes_up_and_down_once(void **state)
+static void a_day_goes_up_and_down_once(void **)
 {
 	struct run r;
-	(void)state;
 	begin(&r, 2, "mesh.autoscale=2-20 mesh.autoscale.connections=100");
 	uint32_t noise = 7;
 	for (int day = 0; day < 2; day++) {
@@ -531,10 +517,9 @@ static void a_day_goes_up_and_down_once(void **state)
 	}
 }
 
-static void reports_that_are_missing_take_nothing_away(void **state)
+static void reports_that_are_missing_take_nothing_away(void **)
 {
 	struct run r;
-	(void)state;
 	begin(&r, 8, "mesh.autoscale=2-20 mesh.autoscale.connections=100 mesh.autoscale.down=30s");
 	r.clients = 750;
 	pass(&r, 20);
@@ -554,10 +539,9 @@ static void reports_that_are_missing_take_nothing_away(void **state)
 	assert_in_range(r.in.target, 10, 20);
 }
 
-static void never_more_than_fit(void **state)
+static void never_more_than_fit(void **)
 {
 	struct run r;
-	(void)state;
 	begin(&r, 4, "mesh.autoscale=2-20 mesh.autoscale.connections=100");
 	r.clients = 1500;
 	r.in.fits = 6;
@@ -578,10 +562,9 @@ static void never_more_than_fit(void **state)
 	assert_int_equal(r.in.target, 15);
 }
 
-static void a_hand_sets_a_floor(void **state)
+static void a_hand_sets_a_floor(void **)
 {
 	struct run r;
-	(void)state;
 	begin(&r, 2, "mesh.autoscale=2-20 mesh.autoscale.connections=100 mesh.autoscale.down=30s");
 	r.in.floor = 7;
 	pass(&r, 1);
@@ -611,10 +594,9 @@ static void come(struct run *r, uint64_t n)
 
 #define POOL "mesh.autoscale=1-4 mesh.autoscale.connections=5"
 
-static void a_pool_of_connections_brings_no_idle_tasks(void **state)
+static void a_pool_of_connections_brings_no_idle_tasks(void **)
 {
 	struct run r;
-	(void)state;
 	begin(&r, 1, POOL);
 	come(&r, 6);
 	come(&r, 10);
@@ -635,10 +617,9 @@ static void a_pool_of_connections_brings_no_idle_tasks(void **state)
 	assert_int_equal(r.withheld, AUTOSCALE_NOT_WITHHELD);
 }
 
-static void the_last_report_of_a_stalled_node_counts_once(void **state)
+static void the_last_report_of_a_stalled_node_counts_once(void **)
 {
 	struct run r;
-	(void)state;
 	begin(&r, 1, POOL);
 	come(&r, 16);
 	r.deaf = 1;
@@ -646,10 +627,9 @@ static void the_last_report_of_a_stalled_node_counts_once(void **state)
 	assert_int_equal(r.ups, 0);
 }
 
-static void connections_that_keep_coming_bring_tasks(void **state)
+static void connections_that_keep_coming_bring_tasks(void **)
 {
 	struct run r;
-	(void)state;
 	begin(&r, 1, POOL); /* many: as soon as ever */
 	r.keeps = true;
 	r.clients = 16;
@@ -670,7 +650,7 @@ static void connections_that_keep_coming_bring_tasks(void **state)
 	assert_int_equal(r.in.target, 2);
 }
 
-static void clients_that_find_new_tasks_get_them(void **state)
+static void clients_that_find_new_tasks_get_them(void **)
 {
 	static const struct {
 		const char *labels;
@@ -686,7 +666,6 @@ static void clients_that_find_new_tasks_get_them(void **state)
 		{ POOL " traefik.enable=false", false, 0, 1 },
 		{ POOL " traefik.enable=true traefik.swarm.lbswarm=true", false, 0, 1 },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct md_service s = service(1, rows[i].labels);
 		struct run r;
@@ -704,9 +683,8 @@ static void clients_that_find_new_tasks_get_them(void **state)
 }
 
 /* A worker may have a silent connection, such as that of Prometheus. */
-static void cpu_brings_tasks_unless_kept_connections_cause_it(void **state)
+static void cpu_brings_tasks_unless_kept_connections_cause_it(void **)
 {
-	(void)state;
 	for (int asked = 0; asked < 2; asked++) {
 		struct run r;
 		begin(&r, 1, "mesh.autoscale=1-4 mesh.autoscale.cpu=40%");
@@ -721,10 +699,9 @@ static void cpu_brings_tasks_unless_kept_connections_cause_it(void **state)
 
 /* ---- requests through the proxies ---- */
 
-static void requests_on_kept_connections_count(void **state)
+static void requests_on_kept_connections_count(void **)
 {
 	struct run r;
-	(void)state;
 	begin(&r, 1, "mesh.autoscale=1-20 mesh.autoscale.requests=20");
 	come(&r, 3);
 	r.in.requests = 90000;
@@ -758,10 +735,9 @@ static void answer(struct run *r, double rate, int seconds)
 	}
 }
 
-static void slow_answers_bring_tasks_if_that_helps(void **state)
+static void slow_answers_bring_tasks_if_that_helps(void **)
 {
 	struct run r;
-	(void)state;
 	begin(&r, 1, "mesh.autoscale=1-20 mesh.autoscale.latency=30ms mesh.autoscale.down=30s");
 	answer(&r, 90, 3);
 	assert_int_equal(r.in.target, 2);
@@ -809,11 +785,10 @@ static void post(struct md_service *s, uint64_t replicas, int64_t now, const cha
 	strs_clear(&said);
 }
 
-static void hands_and_clients(void **state)
+static void hands_and_clients(void **)
 {
 	struct md_service s = service(2, "mesh.autoscale=2-20");
 	int64_t now = 100 * NS_PER_SEC;
-	(void)state;
 	scale_follow(&s, now);
 	scale_set(s.scale, 9, now, "load");
 	post(&s, 9, now, NULL); /* an update of something else */

@@ -52,10 +52,9 @@ static void balanced(struct md_service_spec *s)
 	smap_set(&s->labels, "mesh.autoscale.balanced", "true");
 }
 
-static void the_leader_scales(void **state)
+static void the_leader_scales(void **)
 {
 	struct world w;
-	(void)state;
 	world_open(&w, 1);
 	(void)world_add_node(&w, "n1");
 	(void)world_add_service(&w, "web", 2, balanced);
@@ -101,10 +100,9 @@ static void report_requests(struct world *w, uint64_t each)
 	}
 }
 
-static void the_leader_withholds_tasks_until_requests_are_balanced(void **state)
+static void the_leader_withholds_tasks_until_requests_are_balanced(void **)
 {
 	struct world w;
-	(void)state;
 	world_open(&w, 1);
 	(void)world_add_node(&w, "n1");
 	(void)world_add_node(&w, "n2");
@@ -139,11 +137,10 @@ static void the_leader_withholds_tasks_until_requests_are_balanced(void **state)
 }
 
 /* A thousand nodes that report each second cause one step a second, and no write. */
-static void many_nodes_are_no_storm(void **state)
+static void many_nodes_are_no_storm(void **)
 {
 	struct world w;
 	size_t steps = 0;
-	(void)state;
 	world_open(&w, 1);
 	for (int i = 1; i < 1000; i++) {
 		char name[16];

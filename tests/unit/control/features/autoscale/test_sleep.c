@@ -12,7 +12,7 @@
 
 #define S NS_PER_SEC
 
-static void rules(void **state)
+static void rules(void **)
 {
 	static const struct {
 		const char *what;
@@ -41,7 +41,6 @@ static void rules(void **state)
 		{ "it is not called", 0, 0, 0, 0, 900, 0, { 0 }, { 0 }, -1, 0 },
 	};
 	int64_t now = 100000 * S;
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct autoscale_load loads[2] = { 0 };
 		struct autoscale_now in = {
@@ -85,11 +84,10 @@ static void report_quiet(struct world *w, uint64_t quiet_s)
 	sch_clear(&wire_loads_schema, &l);
 }
 
-static void the_leader_wakes_it_in_one_step(void **state)
+static void the_leader_wakes_it_in_one_step(void **)
 {
 	struct world w;
 	struct str_list called = { 0 };
-	(void)state;
 	world_open(&w, 1);
 	(void)world_add_service(&w, "web", 1, sleepy);
 	world_run(&w);

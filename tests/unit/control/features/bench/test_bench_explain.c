@@ -47,10 +47,9 @@ static void expect(const struct bench_result *measured, const char *codes)
 	assert_string_equal(buf_str(&found), codes);
 }
 
-static void the_way_follows_the_counters(void **state)
+static void the_way_follows_the_counters(void **)
 {
 	struct bench_evidence e = { .bytes = 1000 * 65536, .shortcut = 1000, .tunnelled = 900 };
-	(void)state;
 
 	assert_int_equal(bench_way_of(BENCH_BARE, &e), BENCH_WAY_LINK);
 	assert_int_equal(bench_way_of(BENCH_OVERLAY, &e), BENCH_WAY_SHORTCUT);
@@ -66,10 +65,9 @@ static void the_way_follows_the_counters(void **state)
 	assert_int_equal(bench_way_of(BENCH_OVERLAY, &e), BENCH_WAY_UNKNOWN);
 }
 
-static void settings_are_blamed_only_for_a_gap(void **state)
+static void settings_are_blamed_only_for_a_gap(void **)
 {
 	SCH_LOCAL(bench_result, r);
-	(void)state;
 
 	measure(&r, 80, 80);
 	r.to.merges = false;
@@ -80,10 +78,9 @@ static void settings_are_blamed_only_for_a_gap(void **state)
 	expect(&r, "");
 }
 
-static void without_the_bare_link_all_settings_are_named(void **state)
+static void without_the_bare_link_all_settings_are_named(void **)
 {
 	SCH_LOCAL(bench_result, r);
-	(void)state;
 
 	measure(&r, 95, 95);
 	r.paths[BENCH_BARE] = (struct bench_path){ .error = ETIMEDOUT };
@@ -93,10 +90,9 @@ static void without_the_bare_link_all_settings_are_named(void **state)
 	expect(&r, "relay fast-path ");
 }
 
-static void a_shortcut_needs_nothing_for_tunnels(void **state)
+static void a_shortcut_needs_nothing_for_tunnels(void **)
 {
 	SCH_LOCAL(bench_result, r);
-	(void)state;
 
 	measure(&r, 50, 50);
 	r.from.segments_tunnels = false;
@@ -108,10 +104,9 @@ static void a_shortcut_needs_nothing_for_tunnels(void **state)
 	expect(&r, "offloads ");
 }
 
-static void one_queue_slows_only_several_streams(void **state)
+static void one_queue_slows_only_several_streams(void **)
 {
 	SCH_LOCAL(bench_result, r);
-	(void)state;
 
 	measure(&r, 50, 95);
 	r.to.ignores_udp_ports = true;
@@ -122,10 +117,9 @@ static void one_queue_slows_only_several_streams(void **state)
 	expect(&r, "");
 }
 
-static void the_mtu_is_blamed(void **state)
+static void the_mtu_is_blamed(void **)
 {
 	SCH_LOCAL(bench_result, r);
-	(void)state;
 
 	measure(&r, 50, 50);
 	r.from.mtu = r.to.mtu = r.from.least_mtu = 9000;
@@ -136,17 +130,16 @@ static void the_mtu_is_blamed(void **state)
 	expect(&r, "mtu ");
 }
 
-static void lost_full_packets_hide_other_causes(void **state)
+static void lost_full_packets_hide_other_causes(void **)
 {
 	SCH_LOCAL(bench_result, r);
-	(void)state;
 
 	measure(&r, 0, 0);
 	r.to.merges = false;
 	expect(&r, "mtu ");
 }
 
-static void only_the_receivers_shortcut_counts(void **state)
+static void only_the_receivers_shortcut_counts(void **)
 {
 	static const char *const rows[][2] = {
 		{ "tunnel to all nodes: " BLOCKED, "shortcut-port " },
@@ -158,7 +151,6 @@ static void only_the_receivers_shortcut_counts(void **state)
 		{ "firewall", "" },
 	};
 	SCH_LOCAL(bench_result, r);
-	(void)state;
 
 	measure(&r, 50, 50);
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
@@ -167,10 +159,9 @@ static void only_the_receivers_shortcut_counts(void **state)
 	}
 }
 
-static void ethtool_is_advised_only_where_it_works(void **state)
+static void ethtool_is_advised_only_where_it_works(void **)
 {
 	SCH_LOCAL(bench_result, r);
-	(void)state;
 
 	measure(&r, 50, 50);
 	r.from.segments_tcp = r.from.segments_tunnels = r.to.merges = false;
@@ -182,10 +173,9 @@ static void ethtool_is_advised_only_where_it_works(void **state)
 	assert_string_equal(r.causes.v[2].mend, "run on n2: ethtool -K eth0 gro on");
 }
 
-static void nat_is_blamed_on_no_firewall_card_or_route(void **state)
+static void nat_is_blamed_on_no_firewall_card_or_route(void **)
 {
 	SCH_LOCAL(bench_result, r);
-	(void)state;
 
 	measure(&r, 50, 50);
 	r.paths[BENCH_BARE] = (struct bench_path){ .error = EADDRNOTAVAIL };

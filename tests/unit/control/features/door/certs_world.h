@@ -46,9 +46,8 @@ static struct {
 	unsigned begun, steps;
 } w;
 
-static bool has_routes(void *arg)
+static bool has_routes(void *)
 {
-	(void)arg;
 	return w.has_routes;
 }
 
@@ -64,16 +63,14 @@ static void *create(struct store_tx *tx, enum store_kind kind)
 	return store_tx_create(tx, kind, id);
 }
 
-static void on_store(void *arg, const struct store_event *ev)
+static void on_store(void *, const struct store_event *ev)
 {
-	(void)arg;
 	if (certs_concerns(ev))
 		w.next = 0;
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	memset(&w, 0, sizeof(w));
 	w.s = store_new();
 	w.now = START;
@@ -89,9 +86,8 @@ static int setup(void **state)
 	return authority_make("other", w.now, &w.other_authority, NULL);
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	store_free(w.s);
 	map_fini(&w.orders);
 	authority_wipe(&w.other_authority);

@@ -78,17 +78,15 @@ static void run(void)
 	deliver();
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	three_nodes(&w);
 	new_dispatcher();
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	disp_free(TAKE(disp));
 	world_close(&w);
 	door_state_fini(&door);

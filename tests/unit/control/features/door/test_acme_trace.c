@@ -25,9 +25,8 @@ static int64_t filter(const char *output, const char *messages)
 	return f.wait_s;
 }
 
-static void only_the_last_refusal_asks_for_a_wait(void **state)
+static void only_the_last_refusal_asks_for_a_wait(void **)
 {
-	(void)state;
 	assert_int_equal(filter(ANSWER("429", "Retry-After: 7200"), ""), 7200);
 	assert_int_equal(filter(ANSWER("503", "retry-after: Fri, 15 Jan 2027 09:00:00 GMT"), ""), 3600);
 	assert_int_equal(filter(ANSWER("503", "retry-after: Fri, 15 Jan 2027 07:00:00 GMT"), ""), 0);
@@ -36,10 +35,9 @@ static void only_the_last_refusal_asks_for_a_wait(void **state)
 	assert_int_equal(filter(ANSWER("400", "Retry-After: 3") ANSWER("403", "Server: x"), ""), 0);
 }
 
-static void messages_stay_and_traces_go(void **state)
+static void messages_stay_and_traces_go(void **)
 {
 #define MESSAGES "uacme: the server reported the following error:\n{\n}\nuacme: acme_post: curl_post failed\n"
-	(void)state;
 	filter("uacme: eab_encode: payload=key\n" ANSWER("400", "Server: x") MESSAGES, MESSAGES);
 }
 

@@ -23,9 +23,8 @@ static void make(const char *name, const char *key, const char *more)
 	   more);
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	if (!mkdtemp(dir) || chdir(dir))
 		return -1;
 	make("root", EC "P-256", "");
@@ -36,9 +35,8 @@ static int setup(void **state)
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	bundle_fini(&bundle);
 	fs_remove_tree(dir);
 	return 0;
@@ -70,9 +68,8 @@ static void refused(const char *command, const char *words)
 		fail_msg("%s: %s", command, err.msg);
 }
 
-static void test_a_chain_is_put_in_order_without_its_root_and_other_text(void **state)
+static void test_a_chain_is_put_in_order_without_its_root_and_other_text(void **)
 {
-	(void)state;
 	assert_int_equal(read_output("echo 'Bag Attributes'; openssl ecparam -name prime256v1; cat leaf.key root.crt; "
 	                             "openssl x509 -text -in mid.crt; sed 's/$/\\r/' leaf.crt; cat leaf.key"),
 	                 0);
@@ -83,11 +80,10 @@ static void test_a_chain_is_put_in_order_without_its_root_and_other_text(void **
 	assert_int_equal(bundle.not_after - bundle.not_before, 30 * DAY);
 }
 
-static void test_the_usual_keys_are_read_in_both_forms(void **state)
+static void test_the_usual_keys_are_read_in_both_forms(void **)
 {
 	static const char *const keys[] = { "-newkey rsa:2048", "-newkey rsa:3072", EC "P-256", EC "P-384",
 		                            EC "P-521" };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
 		make("k", keys[i], "");
 		assert_int_equal(read_output("cat k.crt k.key"), 0);
@@ -96,9 +92,8 @@ static void test_the_usual_keys_are_read_in_both_forms(void **state)
 	}
 }
 
-static void test_what_a_proxy_could_not_load_is_refused(void **state)
+static void test_what_a_proxy_could_not_load_is_refused(void **)
 {
-	(void)state;
 	refused("true", "no certificate in PEM");
 	refused("openssl x509 -in leaf.crt -outform der", "no certificate in PEM");
 	refused("cat leaf.key", "no certificate in PEM");
@@ -130,12 +125,11 @@ static const char *host_of_length(size_t n)
 	return host;
 }
 
-static void test_strict_clients_accept_what_the_authority_signs(void **state)
+static void test_strict_clients_accept_what_the_authority_signs(void **)
 {
 	static const size_t lengths[] = { 6, 64, 65, 127, 128, 253 };
 	struct bytes authority = { 0 }, pem = { 0 };
 	int64_t now = clock_wall_ns() / NS_PER_SEC * NS_PER_SEC;
-	(void)state;
 	assert_int_equal(authority_make("abcdefghijklmnopqrstuvwxy", now, &authority, &err), 0);
 	CLEAN_FREE char *root = authority_root(&authority);
 	assert_null(strstr(root, "KEY"));
@@ -157,10 +151,9 @@ static void test_strict_clients_accept_what_the_authority_signs(void **state)
 	authority_wipe(&authority);
 }
 
-static void test_a_request_has_the_name_and_the_key(void **state)
+static void test_a_request_has_the_name_and_the_key(void **)
 {
 	struct bytes key = { 0 }, request = { 0 };
-	(void)state;
 	for (size_t n = 20; n < 253; n += 180) {
 		assert_int_equal(authority_request(host_of_length(n), &key, &request, &err), 0);
 		save("r.key", &key);
@@ -175,11 +168,10 @@ static void test_a_request_has_the_name_and_the_key(void **state)
 	authority_wipe(&request);
 }
 
-static void test_trusted_roots_are_certificates_alone(void **state)
+static void test_trusted_roots_are_certificates_alone(void **)
 {
 	struct buf text = { 0 };
 	char *roots = NULL;
-	(void)state;
 	assert_int_equal(bundle_read_roots("hello", &roots, &err), MESH_E_INVALID);
 	assert_int_equal(fs_read("root.crt", 1u << 20, &text, NULL), 0);
 	assert_int_equal(bundle_read_roots(buf_str(&text), &roots, &err), 0);
@@ -204,9 +196,8 @@ static const char *fault_of(const char *files, const char *leaf, int days)
 	return verifies ? "" : err.msg;
 }
 
-static void test_an_authority_needs_a_valid_root(void **state)
+static void test_an_authority_needs_a_valid_root(void **)
 {
-	(void)state;
 	make("short", "-newkey rsa:1024", "");
 	make("below", EC "P-256", "-CA short.crt -CAkey short.key");
 	assert_string_equal(fault_of("root.crt", "mid.crt", 1), "");
@@ -218,9 +209,8 @@ static void test_an_authority_needs_a_valid_root(void **state)
 }
 
 /* The certificates for six days of Let's Encrypt have none. */
-static void test_a_certificate_needs_no_subject(void **state)
+static void test_a_certificate_needs_no_subject(void **)
 {
-	(void)state;
 	make("bare", EC "P-256", "-CA mid.crt -CAkey mid.key -subj / -addext subjectAltName=critical,DNS:bare.test");
 	assert_int_equal(read_output("cat bare.crt mid.crt bare.key"), 0);
 	assert_true(strs_has(&bundle.names, "bare.test"));

@@ -5,9 +5,8 @@
 
 /* ---- the cluster's authority ---- */
 
-static void test_nothing_is_stored_until_a_name_needs_a_certificate(void **state)
+static void test_nothing_is_stored_until_a_name_needs_a_certificate(void **)
 {
-	(void)state;
 	set_label("plain", MD_LABEL_HTTP_TLS, "off");
 	set_label("through", MD_LABEL_HTTP_TLS, "passthrough");
 	route("plain", "a.test");
@@ -16,13 +15,12 @@ static void test_nothing_is_stored_until_a_name_needs_a_certificate(void **state
 	assert_int_equal(w.next, INT64_MAX);
 }
 
-static void test_only_public_names_go_to_a_public_server(void **state)
+static void test_only_public_names_go_to_a_public_server(void **)
 {
 	static const char *const private[] = { "a.test", "shop.example.com", "example.org",  "*.example.com",
 		                               "nas",    "db.internal",      "pi.home.arpa", "a_b.meshd.org",
 		                               "*.org",  "x.local" };
 	static const char *const public[] = { SHOP, "*.meshd.org", "notexample.com", "test.de", "a.attest" };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(public); i++)
 		assert_true(wishes_is_public(public[i]));
 	for (size_t i = 0; i < ARRAY_SIZE(private); i++) {
@@ -37,9 +35,8 @@ static void test_only_public_names_go_to_a_public_server(void **state)
 	assert_int_equal(w.begun, 0);
 }
 
-static void test_a_leader_without_public_acme_orders_nothing(void **state)
+static void test_a_leader_without_public_acme_orders_nothing(void **)
 {
-	(void)state;
 	w.leader.public_acme = false;
 	route("shop", SHOP);
 	assert_is(SHOP, MD_CERT_CLUSTER, "valid");
@@ -49,9 +46,8 @@ static void test_a_leader_without_public_acme_orders_nothing(void **state)
 	assert_int_equal(w.begun, 0);
 }
 
-static void test_the_authority_renews_and_follows_its_root_and_the_clock(void **state)
+static void test_the_authority_renews_and_follows_its_root_and_the_clock(void **)
 {
-	(void)state;
 	route("shop", "a.test");
 	assert_true(nodes_get("a.test"));
 	uint64_t first = version("a.test");
@@ -77,9 +73,8 @@ static void test_the_authority_renews_and_follows_its_root_and_the_clock(void **
 
 /* ---- ACME ---- */
 
-static void test_an_order_waits_for_the_nodes_and_the_authority_stands_in(void **state)
+static void test_an_order_waits_for_the_nodes_and_the_authority_stands_in(void **)
 {
-	(void)state;
 	w.has_routes = false;
 	route("shop", SHOP);
 	run(MINUTE);
@@ -98,10 +93,9 @@ static void test_an_order_waits_for_the_nodes_and_the_authority_stands_in(void *
 	assert_in_range(await_order(), 60 * DAY - NS_PER_SEC, 60 * DAY);
 }
 
-static void test_failures_back_off_until_a_user_asks(void **state)
+static void test_failures_back_off_until_a_user_asks(void **)
 {
 	static const int64_t pauses[] = { 1, 4, 16, 64, 256, 360, 360 };
-	(void)state;
 	route("shop", SHOP);
 	for (size_t i = 0; i < ARRAY_SIZE(pauses); i++) {
 		refuse(SHOP, REFUSED);
@@ -118,9 +112,8 @@ static void test_failures_back_off_until_a_user_asks(void **state)
 	assert_int_equal(REQUEST(certs_renew(tx, "other.test", &w.err)), MESH_E_NOT_FOUND);
 }
 
-static void test_leaders_that_die_in_every_order_keep_the_pauses(void **state)
+static void test_leaders_that_die_in_every_order_keep_the_pauses(void **)
 {
-	(void)state;
 	route("shop", SHOP);
 	while (w.now < START + HOUR) {
 		map_del(&w.orders, SHOP);
@@ -134,9 +127,8 @@ static void test_leaders_that_die_in_every_order_keep_the_pauses(void **state)
 	assert_is(SHOP, MD_CERT_ACME, "valid");
 }
 
-static void test_a_rate_limit_is_waited_out(void **state)
+static void test_a_rate_limit_is_waited_out(void **)
 {
-	(void)state;
 	route("shop", SHOP);
 	refuse(SHOP,
 	       PROBLEM("rateLimited", "too many certificates, retry after 2027-01-17 08:00:00 UTC: see the docs"));
@@ -153,9 +145,8 @@ static void test_a_rate_limit_is_waited_out(void **state)
 	assert_int_equal(await_order(), 6 * HOUR);
 }
 
-static void test_a_failing_renewal_keeps_the_certificate_and_is_told(void **state)
+static void test_a_failing_renewal_keeps_the_certificate_and_is_told(void **)
 {
-	(void)state;
 	route("shop", SHOP);
 	grant(SHOP);
 	uint64_t granted = version(SHOP);
@@ -174,9 +165,8 @@ static void test_a_failing_renewal_keeps_the_certificate_and_is_told(void **stat
 	assert_is(SHOP, MD_CERT_ACME, "valid");
 }
 
-static void test_a_missing_binding_is_told(void **state)
+static void test_a_missing_binding_is_told(void **)
 {
-	(void)state;
 	route("shop", SHOP);
 	grant(SHOP);
 	await_order();
@@ -185,9 +175,8 @@ static void test_a_missing_binding_is_told(void **state)
 	assert_why("shop", FINDING_WARNING, "requires an external account binding", "--eab-id");
 }
 
-static void test_useless_answers_are_failures(void **state)
+static void test_useless_answers_are_failures(void **)
 {
-	(void)state;
 	route("shop", SHOP);
 	answer(SHOP, foreign("other.test", 0, DAY));
 	assert_has(cert(SHOP)->error, "another name");
@@ -200,9 +189,8 @@ static void test_useless_answers_are_failures(void **state)
 	assert_int_equal(await_order(), 16 * MINUTE);
 }
 
-static void test_a_second_deploy_asks_the_server_for_nothing(void **state)
+static void test_a_second_deploy_asks_the_server_for_nothing(void **)
 {
-	(void)state;
 	route("shop", SHOP ",bad.meshd.org");
 	grant(SHOP);
 	refuse("bad.meshd.org", REFUSED);
@@ -227,9 +215,8 @@ static void test_a_second_deploy_asks_the_server_for_nothing(void **state)
 	assert_int_equal(w.begun, 2);
 }
 
-static void test_a_result_that_comes_after_its_route_is_kept(void **state)
+static void test_a_result_that_comes_after_its_route_is_kept(void **)
 {
-	(void)state;
 	route("shop", SHOP);
 	remove_service("shop");
 	grant(SHOP);
@@ -237,9 +224,8 @@ static void test_a_result_that_comes_after_its_route_is_kept(void **state)
 	assert_is(SHOP, MD_CERT_ACME, "valid");
 }
 
-static void test_a_new_directory_signs_anew_and_none_keeps_what_is_good(void **state)
+static void test_a_new_directory_signs_anew_and_none_keeps_what_is_good(void **)
 {
-	(void)state;
 	route("shop", SHOP ",a.test");
 	grant(SHOP);
 	assert_int_equal(CONFIGURE(.directory = TEXT(PRIVATE_CA)), 0);
@@ -254,9 +240,8 @@ static void test_a_new_directory_signs_anew_and_none_keeps_what_is_good(void **s
 	assert_int_equal(w.begun, 3);
 }
 
-static void test_an_order_with_earlier_settings_is_repeated_at_once(void **state)
+static void test_an_order_with_earlier_settings_is_repeated_at_once(void **)
 {
-	(void)state;
 	route("shop", SHOP);
 	assert_int_equal(CONFIGURE(.directory = TEXT(PRIVATE_CA)), 0);
 	w.obsolete = true;
@@ -265,9 +250,8 @@ static void test_an_order_with_earlier_settings_is_repeated_at_once(void **state
 	assert_int_equal(w.begun, 2);
 }
 
-static void test_failing_names_do_not_hold_up_a_renewal(void **state)
+static void test_failing_names_do_not_hold_up_a_renewal(void **)
 {
-	(void)state;
 	route("bad", "a.meshd.org,b.meshd.org,c.meshd.org,d.meshd.org,e.meshd.org");
 	route("shop", SHOP);
 	refuse("a.meshd.org", REFUSED);
@@ -282,9 +266,8 @@ static void test_failing_names_do_not_hold_up_a_renewal(void **state)
 	assert_false(map_has(&w.orders, "a.meshd.org"));
 }
 
-static void test_a_wildcard_needs_a_program_for_dns(void **state)
+static void test_a_wildcard_needs_a_program_for_dns(void **)
 {
-	(void)state;
 	route("shop", "*.meshd.org");
 	assert_is("*.meshd.org", MD_CERT_CLUSTER, "failed");
 	assert_why("shop", FINDING_WARNING, "acme-dns-program", "your own certificate");
@@ -296,9 +279,8 @@ static void test_a_wildcard_needs_a_program_for_dns(void **state)
 	assert_is("*.meshd.org", MD_CERT_ACME, "valid");
 }
 
-static void test_many_names_are_signed_in_pieces_and_ordered_at_a_pace(void **state)
+static void test_many_names_are_signed_in_pieces_and_ordered_at_a_pace(void **)
 {
-	(void)state;
 	for (int k = 0; k < 10; k++) {
 		struct buf hosts = { 0 };
 		for (int i = 0; i < 100; i++)
@@ -320,9 +302,8 @@ static void test_many_names_are_signed_in_pieces_and_ordered_at_a_pace(void **st
 	}
 }
 
-static void test_bad_settings_are_refused(void **state)
+static void test_bad_settings_are_refused(void **)
 {
-	(void)state;
 	assert_int_equal(CONFIGURE(.directory = TEXT("http://ca.test/")), MESH_E_INVALID);
 	assert_int_equal(CONFIGURE(.directory = TEXT("https://")), MESH_E_INVALID);
 	assert_int_equal(CONFIGURE(.directory = TEXT("https://me:pw@ca.test/")), MESH_E_INVALID);
@@ -337,10 +318,9 @@ static void test_bad_settings_are_refused(void **state)
 	assert_null(store_cluster(w.s)->acme);
 }
 
-static void test_the_words_of_a_failure_become_one_line(void **state)
+static void test_the_words_of_a_failure_become_one_line(void **)
 {
 	struct failure f;
-	(void)state;
 	failure_read(PROBLEM("dns", "no\\nrecord \x1b[2J\xc3\xa4"), &f);
 	assert_string_equal(f.text, "dns: no record ?[2J??");
 	CLEAN_FREE char *words = xasprintf(PROBLEM("caa", "%0900d\",\n    \"subproblems\": [{\"detail\": \"last"), 1);
@@ -356,9 +336,8 @@ static void test_the_words_of_a_failure_become_one_line(void **state)
 
 /* ---- certificates of users ---- */
 
-static void test_an_own_certificate_is_served_and_its_end_is_told(void **state)
+static void test_an_own_certificate_is_served_and_its_end_is_told(void **)
 {
-	(void)state;
 	add_secret("tls", foreign("other.test", 0, DAY));
 	add_secret("st_tls", foreign("*.meshd.org", 0, 90 * DAY));
 	set_label("api", MD_LABEL_HTTP_HOST, SHOP);
@@ -388,9 +367,8 @@ static void test_an_own_certificate_is_served_and_its_end_is_told(void **state)
 	assert_is(SHOP, MD_CERT_ACME, "valid");
 }
 
-static void test_a_label_whose_secret_is_gone_leaves_no_name_without_a_certificate(void **state)
+static void test_a_label_whose_secret_is_gone_leaves_no_name_without_a_certificate(void **)
 {
-	(void)state;
 	set_label("shop", MD_LABEL_HTTP_CERTIFICATE, "tls");
 	route("shop", "a.test");
 	assert_is("a.test", MD_CERT_CLUSTER, "failed");
@@ -417,11 +395,10 @@ static const char *admit(const char *hosts, const char *secrets, const char *had
 	return w.err.msg;
 }
 
-static void test_admission_refuses_a_certificate_that_cannot_serve(void **state)
+static void test_admission_refuses_a_certificate_that_cannot_serve(void **)
 {
 	struct bytes whole = foreign("*.a.test", 0, DAY);
 	size_t cut = (size_t)((uint8_t *)memmem(whole.p, whole.n, "-----BEGIN EC", 13) - whole.p);
-	(void)state;
 	add_secret("crt", (struct bytes){ xmemdup(whole.p, cut - 1), cut - 1 });
 	add_secret("key", (struct bytes){ xmemdup(whole.p + cut, whole.n - cut), whole.n - cut });
 	add_secret("both", whole);
@@ -443,9 +420,8 @@ static void test_admission_refuses_a_certificate_that_cannot_serve(void **state)
 
 /* ---- the best certificate, and DNS ---- */
 
-static void test_a_wildcard_serves_the_names_under_it_without_orders(void **state)
+static void test_a_wildcard_serves_the_names_under_it_without_orders(void **)
 {
-	(void)state;
 	w.leader.has_dns_program = true;
 	route("all", "first.meshd.org," WILDCARD);
 	grant(WILDCARD);
@@ -472,9 +448,8 @@ static void test_a_wildcard_serves_the_names_under_it_without_orders(void **stat
 	assert_true(nodes_get(SHOP));
 }
 
-static void test_a_name_is_ordered_before_its_failing_wildcard_ends(void **state)
+static void test_a_name_is_ordered_before_its_failing_wildcard_ends(void **)
 {
-	(void)state;
 	w.leader.has_dns_program = true;
 	route("all", WILDCARD "," SHOP);
 	grant(WILDCARD);
@@ -486,9 +461,8 @@ static void test_a_name_is_ordered_before_its_failing_wildcard_ends(void **state
 	assert_true(nodes_get(SHOP));
 }
 
-static void test_a_users_wildcard_takes_over_before_a_certificate_expires(void **state)
+static void test_a_users_wildcard_takes_over_before_a_certificate_expires(void **)
 {
-	(void)state;
 	route("shop", SHOP ",a.b.meshd.org,meshd.org");
 	grant(SHOP);
 	add_secret("tls", foreign(WILDCARD, 0, 200 * DAY));
@@ -499,9 +473,8 @@ static void test_a_users_wildcard_takes_over_before_a_certificate_expires(void *
 	assert_true(served_with(SHOP, "www.meshd.org"));
 }
 
-static void test_a_trusted_certificate_is_not_exchanged_for_a_worse_one(void **state)
+static void test_a_trusted_certificate_is_not_exchanged_for_a_worse_one(void **)
 {
-	(void)state;
 	route("shop", SHOP);
 	grant(SHOP);
 	uint64_t granted = version(SHOP);
@@ -520,9 +493,8 @@ static void test_a_trusted_certificate_is_not_exchanged_for_a_worse_one(void **s
 	assert_int_equal(version(SHOP), granted);
 }
 
-static void test_a_certificate_of_a_staging_server_is_replaced_at_once(void **state)
+static void test_a_certificate_of_a_staging_server_is_replaced_at_once(void **)
 {
-	(void)state;
 	assert_int_equal(CONFIGURE(.directory = TEXT(STAGING)), 0);
 	route("shop", SHOP);
 	grant(SHOP);
@@ -530,9 +502,8 @@ static void test_a_certificate_of_a_staging_server_is_replaced_at_once(void **st
 	assert_int_equal(await_order(), 0);
 }
 
-static void test_six_days_are_renewed_after_three_and_tried_until_the_end(void **state)
+static void test_six_days_are_renewed_after_three_and_tried_until_the_end(void **)
 {
-	(void)state;
 	route("shop", SHOP);
 	answer(SHOP, foreign(SHOP, 0, 6 * DAY));
 	assert_why("shop", FINDING_OK, NULL, NULL);
@@ -545,9 +516,8 @@ static void test_six_days_are_renewed_after_three_and_tried_until_the_end(void *
 	assert_int_equal(pause, HOUR);
 }
 
-static void test_a_name_and_its_wildcard_take_turns_at_their_record(void **state)
+static void test_a_name_and_its_wildcard_take_turns_at_their_record(void **)
 {
-	(void)state;
 	assert_int_equal(CONFIGURE(.dns_provider = TEXT("cf")), 0);
 	route("shop", "meshd.org," WILDCARD);
 	assert_int_equal(w.begun, 1);
@@ -555,9 +525,8 @@ static void test_a_name_and_its_wildcard_take_turns_at_their_record(void **state
 	grant(WILDCARD);
 }
 
-static void test_the_settings_of_dns_are_checked(void **state)
+static void test_the_settings_of_dns_are_checked(void **)
 {
-	(void)state;
 	static const char text[] = "# token\r\nexport A=\"b c\"\r\n\nD=$(e)='$$ # \n";
 	char *domains[] = { TEXT("meshd.org") };
 	CLEAN_CREDENTIALS struct credentials dns = { 0 };
@@ -579,9 +548,8 @@ static void test_the_settings_of_dns_are_checked(void **state)
 	assert_int_equal(certs_check_removal(w.s, store_by_name(w.s, STORE_SECRET, "good"), &w.err), MESH_E_IN_USE);
 }
 
-static void test_a_certificate_that_was_stored_without_names_gets_them(void **state)
+static void test_a_certificate_that_was_stored_without_names_gets_them(void **)
 {
-	(void)state;
 	add_secret("tls", foreign(WILDCARD, 0, DAY));
 	set_label("all", MD_LABEL_HTTP_CERTIFICATE, "tls");
 	route("all", WILDCARD);

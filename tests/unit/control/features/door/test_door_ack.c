@@ -14,10 +14,9 @@ static struct door_ack settled_at(uint64_t version)
 	return a;
 }
 
-static void both_must_have_it(void **state)
+static void both_must_have_it(void **)
 {
 	struct door_ack a = settled_at(1);
-	(void)state;
 	door_ack_received(&a, 2, false, true, 0);
 	door_ack_proxy(&a, 2, 0);
 	assert_int_equal(door_ack_due(&a, 2 * DOOR_PATIENCE_MS), 1);
@@ -26,10 +25,9 @@ static void both_must_have_it(void **state)
 	assert_false(a.late);
 }
 
-static void other_changes_wait_only_for_earlier_ones(void **state)
+static void other_changes_wait_only_for_earlier_ones(void **)
 {
 	struct door_ack a = settled_at(1);
-	(void)state;
 	door_ack_received(&a, 2, false, false, 0);
 	door_ack_kernel(&a, 2);
 	assert_int_equal(door_ack_due(&a, 0), 2);
@@ -41,10 +39,9 @@ static void other_changes_wait_only_for_earlier_ones(void **state)
 	assert_int_equal(door_ack_due(&a, 0), 4);
 }
 
-static void a_proxy_that_hangs_is_waited_for_once(void **state)
+static void a_proxy_that_hangs_is_waited_for_once(void **)
 {
 	struct door_ack a = settled_at(1);
-	(void)state;
 	door_ack_received(&a, 2, false, true, 1000);
 	door_ack_received(&a, 3, false, true, 9000);
 	door_ack_kernel(&a, 3);
@@ -59,10 +56,9 @@ static void a_proxy_that_hangs_is_waited_for_once(void **state)
 	assert_int_equal(door_ack_due(&a, 22000), 4);
 }
 
-static void a_busy_proxy_is_not_late(void **state)
+static void a_busy_proxy_is_not_late(void **)
 {
 	struct door_ack a = settled_at(1);
-	(void)state;
 	door_ack_received(&a, 2, false, true, 0);
 	for (uint64_t v = 3, now = 0; v < 10; v++, now += DOOR_PATIENCE_MS / 2) {
 		door_ack_received(&a, v, false, true, now);
@@ -72,10 +68,9 @@ static void a_busy_proxy_is_not_late(void **state)
 	}
 }
 
-static void another_leader_has_other_numbers(void **state)
+static void another_leader_has_other_numbers(void **)
 {
 	struct door_ack a = settled_at(70);
-	(void)state;
 	door_ack_received(&a, 1, true, true, 0);
 	door_ack_kernel(&a, 70);
 	door_ack_proxy(&a, 70, 0);

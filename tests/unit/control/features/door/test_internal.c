@@ -82,9 +82,8 @@ static bool may_call(const char *caller, const char *called)
 	return false;
 }
 
-static void a_wrong_label_is_refused(void **state)
+static void a_wrong_label_is_refused(void **)
 {
-	(void)state;
 	REFUSED(try_create("api", "mesh.http.internal=0", on_back), "'0' is no port");
 	REFUSED(try_create("api", "mesh.http.internal=65536", on_back), "'65536' is no port");
 	REFUSED(try_create("api", "mesh.http.internal=1,2,3,4,5,6,7,8,9", on_back), "more than 8");
@@ -92,9 +91,8 @@ static void a_wrong_label_is_refused(void **state)
 	REFUSED(try_create("api", API " mesh.http.strip=/a", on_back), "means nothing without mesh.http.host");
 }
 
-static void the_label_opens_nothing_to_the_outside(void **state)
+static void the_label_opens_nothing_to_the_outside(void **)
 {
-	(void)state;
 	DONE(try_create("api", "mesh.http.internal=8000,8000,9000", on_back));
 	assert_int_equal(internal("api")->routes.n, 2);
 	assert_int_equal(door.routes.count, 0);
@@ -112,9 +110,8 @@ static void the_label_opens_nothing_to_the_outside(void **state)
 	assert_int_equal(door.internal.count, 0);
 }
 
-static void a_split_has_only_the_services_on_the_callers_network(void **state)
+static void a_split_has_only_the_services_on_the_callers_network(void **)
 {
-	(void)state;
 	DONE(try_create("near", API, on_back));
 	DONE(try_create("far", API, on_front));
 	DONE(try_create("api", API " mesh.split.header=near=X-Near,far=X-Far", on_back));
@@ -131,9 +128,8 @@ static void a_split_has_only_the_services_on_the_callers_network(void **state)
 	assert_non_null(internal("api"));
 }
 
-static void both_ends_must_consent(void **state)
+static void both_ends_must_consent(void **)
 {
-	(void)state;
 	DONE(try_create("api", API, on_back));
 	DONE(try_create("app", "", on_back));
 	DONE(try_create("other", "", on_back));
@@ -148,9 +144,8 @@ static void both_ends_must_consent(void **state)
 	assert_true(may_call("other", "api"));
 }
 
-static void a_port_is_taken_back_before_its_listener_closes(void **state)
+static void a_port_is_taken_back_before_its_listener_closes(void **)
 {
-	(void)state;
 	CLEAN_VEC struct dp_proxied_list have = { 0 }, next = { 0 };
 	DONE(try_create("api", "mesh.http.internal=7000,8000", on_back));
 	plan();
@@ -171,9 +166,8 @@ static void two_on_back(struct md_service_spec *s)
 }
 
 /* The proxies would answer 503, although the task from before the label is there to serve. */
-static void the_route_waits_until_a_new_task_is_ready(void **state)
+static void the_route_waits_until_a_new_task_is_ready(void **)
 {
-	(void)state;
 	DONE(try_create("api", API, two_on_back));
 	struct store_list tasks = store_tasks_of_service(w.s, world_service(&w, "api")->meta.id);
 	task_id old, new;

@@ -13,10 +13,9 @@
 
 static struct buf events; /* what the watcher has found since the last check */
 
-static void on_store(void *arg, const struct store_event *ev)
+static void on_store(void *, const struct store_event *ev)
 {
 	CLEAN_OPENINGS struct openings found = { 0 };
-	(void)arg;
 	openings_on_event(w.s, ev, &found);
 	VEC_EACH(&found, const struct opening, o) {
 		CLEAN_FREE char *text = opening_text(o);
@@ -82,9 +81,8 @@ static const char *variants(const char *name)
 	return buf_str(&text);
 }
 
-static void a_route_gets_the_protections_of_those_that_it_overtakes(void **state)
+static void a_route_gets_the_protections_of_those_that_it_overtakes(void **)
 {
-	(void)state;
 	CREATE("shop", SHOP ADMIN R "admin.auth.basic.realm=Staff" R "api.path=/api");
 	assert_string_equal(variants("shop"), "");
 	UPDATE("shop", SHOP PICTURES R "stats.path=/admin/stats" R "stats.port=81");
@@ -106,10 +104,9 @@ static void a_route_gets_the_protections_of_those_that_it_overtakes(void **state
 	assert_non_null(strstr(buf_str(&events), "auth.basic no longer applies to shop.test/admin if match.path=png$"));
 }
 
-static void client_certificates_are_a_protection_too(void **state)
+static void client_certificates_are_a_protection_too(void **)
 {
 	struct bytes authority = { 0 };
-	(void)state;
 	assert_int_equal(authority_make("office", w.now, &authority, NULL), 0);
 	CLEAN_FREE char *root = authority_root(&authority);
 	authority_wipe(&authority);
@@ -121,9 +118,8 @@ static void client_certificates_are_a_protection_too(void **state)
 	OPENED("shop: auth.client no longer applies to shop.test/admin");
 }
 
-static void a_changed_path_may_get_past_a_protection(void **state)
+static void a_changed_path_may_get_past_a_protection(void **)
 {
-	(void)state;
 	CREATE("shop", SHOP ADMIN R "other.path=/other" R "other.port=81");
 	UPDATE("shop", SHOP R "other.strip=/other" R "admin.prefix=/staff");
 	OPENED("");
@@ -133,9 +129,8 @@ static void a_changed_path_may_get_past_a_protection(void **state)
 	OPENED("");
 }
 
-static void the_nearest_route_decides_each_protection(void **state)
+static void the_nearest_route_decides_each_protection(void **)
 {
-	(void)state;
 	CREATE("shop", SHOP H "auth.basic=all" ADMIN PICTURES);
 	assert_string_equal(variants("shop"), "pictures /admin auth.basic=staff");
 
@@ -150,9 +145,8 @@ static void the_nearest_route_decides_each_protection(void **state)
 	                                      "w /admin auth.basic=staff sources=10.0.0.0/8");
 }
 
-static void another_service_gets_the_protections_of_longer_paths(void **state)
+static void another_service_gets_the_protections_of_longer_paths(void **)
 {
-	(void)state;
 	add_secret("st_staff", USER("carl"));
 	CREATE("st_shop", SHOP " " MD_LABEL_STACK "=st" ADMIN R "admin.auth.forward=http://gate");
 	CREATE("canary", SHOP H "match.header.x-canary=1");
@@ -171,10 +165,9 @@ static void another_service_gets_the_protections_of_longer_paths(void **state)
 	assert_non_null(strstr(buf_str(&events), "canary: auth.basic no longer applies to shop.test/admin if match."));
 }
 
-static void many_overlapping_rules_give_few_variants_and_no_gap(void **state)
+static void many_overlapping_rules_give_few_variants_and_no_gap(void **)
 {
 	CLEAN_BUF struct buf words = { 0 };
-	(void)state;
 	buf_puts(&words, SHOP PICTURES R "pictures.priority=1");
 	for (int i = 0; i < 15; i++)
 		buf_printf(&words,
@@ -188,9 +181,8 @@ static void many_overlapping_rules_give_few_variants_and_no_gap(void **state)
 	OPENED("");
 }
 
-static void a_route_that_lets_more_clients_in_is_named(void **state)
+static void a_route_that_lets_more_clients_in_is_named(void **)
 {
-	(void)state;
 	CREATE("shop", SHOP ADMIN R "admin.sources=10.1.0.0/16" PICTURES);
 	UPDATE("shop", "mesh.http.host=shop.test,www.shop.test" H "compress=true" R "admin.sources=10.1.2.0/24");
 	UPDATE("shop", "mesh.http.host=shop.test");
@@ -212,9 +204,8 @@ static void a_route_that_lets_more_clients_in_is_named(void **state)
 	OPENED("shop: auth.basic no longer applies to shop.test/admin/users");
 }
 
-static void a_secret_and_a_split_can_open_a_service_that_does_not_change(void **state)
+static void a_secret_and_a_split_can_open_a_service_that_does_not_change(void **)
 {
-	(void)state;
 	CREATE("st_wiki", "mesh.http.host=wiki.test" H "auth.basic=staff " MD_LABEL_STACK "=st");
 	add_secret("st_staff", USER("bob"));
 	OPENED("st_wiki: auth.basic now allows 1 new user for wiki.test");
@@ -234,7 +225,7 @@ static void join(struct md_service_spec *s)
 	LIST_ADD(&s->task.networks)->target = xstrdup(next_network);
 }
 
-static void host_names_are_compared(void **state)
+static void host_names_are_compared(void **)
 {
 	static const char *const rows[][2] = {
 		{ "dns:api.pay.example:443", "dns:api.pay.example:443" },
@@ -249,7 +240,6 @@ static void host_names_are_compared(void **state)
 		{ "192.0.2.0/24", "192.0.2.0/24" },
 		{ "dns:53,dns:a.example", "dns:53, dns:a.example" },
 	};
-	(void)state;
 	add_network(next_network = "back", "allow");
 	DONE(try_create("web", "mesh.allow.to=none", join));
 	set_scale(&w, "web", 0);
@@ -265,9 +255,8 @@ static void host_names_are_compared(void **state)
 	}
 }
 
-static void ports_networks_and_policies_are_compared(void **state)
+static void ports_networks_and_policies_are_compared(void **)
 {
-	(void)state;
 	add_network(next_network = "back", "deny");
 	add_network("front", "allow");
 	CREATE("st_web", MD_LABEL_STACK "=st");
@@ -292,9 +281,8 @@ static void ports_networks_and_policies_are_compared(void **state)
 	OPENED("db: it can now be reached through the network front");
 }
 
-static void a_request_is_warned_before_it_is_applied(void **state)
+static void a_request_is_warned_before_it_is_applied(void **)
 {
-	(void)state;
 	CREATE("shop", SHOP);
 	UPDATE("shop", "mesh.http.auth.basic=staff");
 	struct admission a = begin();

@@ -79,10 +79,9 @@ static size_t addresses(const struct world *w)
 	return n;
 }
 
-static void only_while_a_service_has_a_name(void **state)
+static void only_while_a_service_has_a_name(void **)
 {
 	struct world w;
-	(void)state;
 	open_cluster(&w);
 	world_add_service(&w, "plain", 1, published);
 	world_run(&w);
@@ -100,10 +99,9 @@ static void only_while_a_service_has_a_name(void **state)
 }
 
 /* A /29 has five addresses to give. */
-static void kept_by_a_new_leader_and_waited_for_in_a_full_network(void **state)
+static void kept_by_a_new_leader_and_waited_for_in_a_full_network(void **)
 {
 	struct world w;
-	(void)state;
 	open_cluster(&w);
 	replace_ingress(&w, "10.9.0.0/29");
 	world_add_service(&w, "shop", 1, named);
@@ -124,10 +122,9 @@ static void kept_by_a_new_leader_and_waited_for_in_a_full_network(void **state)
 	world_close(&w);
 }
 
-static void they_follow_the_ingress_network(void **state)
+static void they_follow_the_ingress_network(void **)
 {
 	struct world w;
-	(void)state;
 	open_cluster(&w);
 	world_add_service(&w, "shop", 0, named);
 	world_run(&w);
@@ -163,10 +160,9 @@ static void named_and_published(struct md_service_spec *s)
 	published(s);
 }
 
-static void what_nodes_are_told(void **state)
+static void what_nodes_are_told(void **)
 {
 	struct world w;
-	(void)state;
 	open_cluster(&w);
 	world_add_service(&w, "shop", 1, named);
 	world_add_service(&w, "both", 1, named_and_published);

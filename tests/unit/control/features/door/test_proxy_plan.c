@@ -24,9 +24,8 @@ static struct map silent;
 static struct door_node node;
 static struct buf text;
 
-static int fresh(void **unused)
+static int fresh(void **)
 {
-	(void)unused;
 	door_state_fini(&state);
 	door_want_fini(&want);
 	door_have_fini(&have);
@@ -108,9 +107,8 @@ static const char *look_up(const char *key)
 	return value;
 }
 
-static void the_best_tasks_get_the_requests(void **unused)
+static void the_best_tasks_get_the_requests(void **)
 {
-	(void)unused;
 	struct door_route *r = route(WEB, "web.test");
 	assert_string_equal(servers(), "127.0.0.1");
 	task(WEB, 1, "far", DP_DRAINING);
@@ -153,9 +151,8 @@ static bool waits(void)
 	return key;
 }
 
-static void requests_wait_while_a_task_starts_and_none_serves(void **unused)
+static void requests_wait_while_a_task_starts_and_none_serves(void **)
 {
-	(void)unused;
 	struct door_route *r = route(WEB, "web.test");
 	assert_false(waits());
 	task(WEB, 1, "far", DP_DRAINING);
@@ -171,9 +168,8 @@ static void requests_wait_while_a_task_starts_and_none_serves(void **unused)
 	assert_false(waits());
 }
 
-static void a_sleeping_service_is_called_at_its_virtual_address(void **unused)
+static void a_sleeping_service_is_called_at_its_virtual_address(void **)
 {
-	(void)unused;
 	struct door_target *t = &route(WEB, "web.test")->targets.v[0];
 	t->sleeps = true;
 	t->port = 80;
@@ -184,9 +180,8 @@ static void a_sleeping_service_is_called_at_its_virtual_address(void **unused)
 	assert_string_equal(servers(), "10.0.0.2");
 }
 
-static void a_plain_route_has_its_shortcut_also_with_the_usual_port(void **unused)
+static void a_plain_route_has_its_shortcut_also_with_the_usual_port(void **)
 {
-	(void)unused;
 	struct door_route *r = route(WEB, "web.test");
 	r->protocol = DOOR_HTTP;
 	update();
@@ -213,9 +208,8 @@ static unsigned share_of(const char *service)
 	return (n * 7 * 100 + DOOR_SHARES / 2) / DOOR_SHARES;
 }
 
-static void weights_are_divided_among_the_services_that_serve(void **unused)
+static void weights_are_divided_among_the_services_that_serve(void **)
 {
-	(void)unused;
 	struct door_route *r = route(WEB, "web.test");
 	r->targets.v[0].weight = 6000;
 	target(r, OLD, 3000);
@@ -234,9 +228,8 @@ static void weights_are_divided_among_the_services_that_serve(void **unused)
 }
 
 /* The naive twin takes the first rule that has the address. */
-static void the_longest_key_is_the_first_range_that_matches(void **unused)
+static void the_longest_key_is_the_first_range_that_matches(void **)
 {
-	(void)unused;
 	struct mesh_rng rng;
 	mesh_rng_seed(&rng, 1);
 	for (int round = 0; round < 50; round++) {
@@ -262,9 +255,8 @@ static void the_longest_key_is_the_first_range_that_matches(void **unused)
 	}
 }
 
-static void a_range_that_is_not_valid_lets_nobody_in(void **unused)
+static void a_range_that_is_not_valid_lets_nobody_in(void **)
 {
-	(void)unused;
 	strs_add(&route(WEB, "web.test")->sources, "everybody");
 	update();
 	assert_string_equal(look_up("=source/" WEB "/8/C0000201"), "no");
@@ -301,9 +293,8 @@ static const char *planned(const struct door_text *bans_before)
 }
 
 /* Servers 2 and 5 are as a daemon leaves them that ends between two commands. */
-static void servers_come_before_others_go(void **unused)
+static void servers_come_before_others_go(void **)
 {
-	(void)unused;
 	route(WEB, "web.test");
 	for (unsigned n = 1; n <= 3; n++)
 		task(WEB, n, "far", DP_SERVING);
@@ -330,9 +321,8 @@ static void servers_come_before_others_go(void **unused)
 						   4, "state maint") SET(4, "addr 127.0.0.2") SET(5, "addr 127.0.0.2"));
 }
 
-static void a_new_task_borrows_a_slot_that_no_other_has_had(void **unused)
+static void a_new_task_borrows_a_slot_that_no_other_has_had(void **)
 {
-	(void)unused;
 	route(WEB, "web.test");
 	task(WEB, 2, "far", DP_SERVING);
 	has_the_marks();
@@ -355,11 +345,10 @@ static void a_new_task_borrows_a_slot_that_no_other_has_had(void **unused)
 	assert_false(plan.reload);
 }
 
-static void weights_follow_the_shares_without_a_reload(void **unused)
+static void weights_follow_the_shares_without_a_reload(void **)
 {
 	CLEAN_MAP struct map lowered = { 0 };
 	struct door_route *r = route(WEB, "web.test");
-	(void)unused;
 	task(WEB, 1, "far", DP_SERVING);
 	task(WEB, 2, "far", DP_SERVING);
 	has_the_marks();
@@ -388,10 +377,9 @@ static void weights_follow_the_shares_without_a_reload(void **unused)
 	assert_non_null(strstr(planned(NULL), SET(2, "weight 100")));
 }
 
-static void the_first_server_has_the_name_of_its_slot(void **unused)
+static void the_first_server_has_the_name_of_its_slot(void **)
 {
 	CLEAN_MAP struct map lowered = { 0 };
-	(void)unused;
 	route(WEB, "web.test")->targets.v[0].avoids_errors = true;
 	task(WEB, 1, "far", DP_SERVING);
 	task(WEB, 2, "far", DP_SERVING);
@@ -405,19 +393,17 @@ static void the_first_server_has_the_name_of_its_slot(void **unused)
 	assert_string_equal(planned(NULL), "add map marks.map " WEB ".h2c slot-1\n");
 }
 
-static void a_pause_takes_the_weight_of_a_server_by_load(void **unused)
+static void a_pause_takes_the_weight_of_a_server_by_load(void **)
 {
 	const struct door_backend by_load = { .by_load = true };
 	const struct door_server paused = { .withheld = DOOR_SHARE_FULL };
-	(void)unused;
 	assert_int_equal(door_server_weight(&by_load, &paused), 0);
 	assert_int_equal(door_server_weight(&by_load, &(struct door_server){ 0 }), 1);
 	assert_int_equal(door_server_weight(&(struct door_backend){ 0 }, &paused), 1);
 }
 
-static void a_new_service_or_many_retired_servers_take_a_reload(void **unused)
+static void a_new_service_or_many_retired_servers_take_a_reload(void **)
 {
-	(void)unused;
 	route(WEB, "web.test");
 	task(WEB, 1, "far", DP_SERVING);
 	has_the_marks();
@@ -452,9 +438,8 @@ static void ban(unsigned first, unsigned end)
 	strs_clear(&bans.addresses);
 }
 
-static void a_few_bans_change_one_by_one(void **unused)
+static void a_few_bans_change_one_by_one(void **)
 {
-	(void)unused;
 	ban(0, 3000);
 	has_the_marks();
 	struct door_text before = want.bans;
@@ -470,9 +455,8 @@ static void a_few_bans_change_one_by_one(void **unused)
 	buf_fini(&before.text);
 }
 
-static void only_idle_connections_of_retired_servers_are_closed(void **unused)
+static void only_idle_connections_of_retired_servers_are_closed(void **)
 {
-	(void)unused;
 	static const char calm[] = WEB ".http/a 5/1 10.0.0.1 80 - 1000 2 9 9 7 0 -1 7 3 4\n" /* serves */
 		WEB ".http/b 5/2 127.0.0.2 80 - 1000 0 9 9 0 0 -1 0 0 0\n";
 	static const char busy[] = WEB ".http/c 5/3 127.0.0.2 80 - 1000 1 9 9 0 0 -1 0 0 0\n";

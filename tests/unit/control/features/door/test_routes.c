@@ -5,9 +5,8 @@
 #include "control/model/objects/network.h"
 #include "tests/unit/control/features/door/routes_world.h"
 
-static void a_name_reaches_the_nodes(void **state)
+static void a_name_reaches_the_nodes(void **)
 {
-	(void)state;
 	CREATE("shop",
 	       "mesh.http.host=Shop.test.,www.shop.test mesh.affinity=client mesh.publish.sources=192.0.2.0/24");
 	const struct door_route *r = route("shop");
@@ -40,9 +39,8 @@ static void a_name_reaches_the_nodes(void **state)
 	assert_int_equal(door.routes.count, 0);
 }
 
-static void tasks_are_replaced_only_to_join_or_leave_the_ingress_network(void **state)
+static void tasks_are_replaced_only_to_join_or_leave_the_ingress_network(void **)
 {
-	(void)state;
 	CREATE("shop", "");
 	UPDATE("shop", SHOP " mesh.http.port=80");
 	assert_int_equal(tasks_made("shop"), 2);
@@ -66,9 +64,8 @@ static void tasks_are_replaced_only_to_join_or_leave_the_ingress_network(void **
 	assert_int_equal(tasks_made("open"), 1);
 }
 
-static void of_several_ports_only_the_usual_one_is_taken(void **state)
+static void of_several_ports_only_the_usual_one_is_taken(void **)
 {
-	(void)state;
 	CREATE("shop", SHOP);
 	listens("shop", 8080, 9090);
 	assert_string_equal(ports("shop"), "0 ");
@@ -94,9 +91,8 @@ static void other_placement(struct md_service_spec *s)
 	         s->task.placement->constraints.n ? "node.hostname!=x" : "node.hostname!=y");
 }
 
-static void old_and_new_tasks_of_an_update_keep_their_own_ports(void **state)
+static void old_and_new_tasks_of_an_update_keep_their_own_ports(void **)
 {
-	(void)state;
 	DONE(try_create("shop", SHOP " mesh.http.port=79", md_service_spec_defaults));
 	listens("shop", 80, 8080);
 	DONE(try_update("shop", "", other_placement));
@@ -141,9 +137,8 @@ static const char *release(const char *words, const char *on_ingress, uint32_t f
 	return world_service(&w, "shop")->update_status->message;
 }
 
-static void an_update_completes_only_with_tasks_that_the_door_reaches(void **state)
+static void an_update_completes_only_with_tasks_that_the_door_reaches(void **)
 {
-	(void)state;
 	CREATE("shop", SHOP);
 	accepts("3000/tcp", 3000, 0);
 	assert_string_equal(release("", "3000/tcp 9100/tcp", 3000, 9100), "update completed");
@@ -185,9 +180,8 @@ static void name_on_containers(struct md_service_spec *s)
 	smap_set(&s->task.container->labels, MD_LABEL_HTTP_HOST, "shop.test");
 }
 
-static void other_kinds_of_services(void **state)
+static void other_kinds_of_services(void **)
 {
-	(void)state;
 	DONE(try_create("rr", "mesh.http.host=rr.test mesh.http.port=80", dnsrr));
 	assert_string_equal(ports("rr"), "80 ");
 	assert_null(route("rr")->targets.v[0].vip);
@@ -201,9 +195,8 @@ static void other_kinds_of_services(void **state)
 	assert_non_null(strstr(warnings.v[0], "mesh.http.host has no effect as a label of the containers"));
 }
 
-static void the_proxy_and_published_ports_exclude_each_other(void **state)
+static void the_proxy_and_published_ports_exclude_each_other(void **)
 {
-	(void)state;
 	REFUSED(try_create("shop", SHOP " :443", NULL), "the service cannot publish port 443 itself");
 	CREATE("old", ":80");
 	REFUSED(try_create("shop", SHOP, NULL), "and service 'old' publishes port 80");
@@ -223,9 +216,8 @@ static void the_proxy_and_published_ports_exclude_each_other(void **state)
 	REFUSED(try_create("shop", SHOP, NULL), "port 443 is in use on node n1 by nginx");
 }
 
-static void services_share_a_name_by_paths(void **state)
+static void services_share_a_name_by_paths(void **)
 {
-	(void)state;
 	CREATE("shop", SHOP " mesh.http.issuer=cluster");
 	REFUSED(try_create("b", "mesh.http.host=b.test,SHOP.test.", NULL), "shop.test leads to service 'shop' already");
 	CREATE("api", SHOP " mesh.http.path=/api");
@@ -242,9 +234,8 @@ static void services_share_a_name_by_paths(void **state)
 	assert_int_equal(door.routes.count, 4);
 }
 
-static void of_two_requests_at_one_moment_the_first_has_the_name(void **state)
+static void of_two_requests_at_one_moment_the_first_has_the_name(void **)
 {
-	(void)state;
 	struct admission first = begin(), second = begin();
 	assert_int_equal(admit(&first, "a", SHOP, NULL), 0);
 	assert_int_equal(admit(&second, "b", "mesh.http.host=shop.test,tb.test", NULL), 0);
@@ -259,9 +250,8 @@ static void of_two_requests_at_one_moment_the_first_has_the_name(void **state)
 	assert_int_equal(route("b")->hosts.n, 2);
 }
 
-static void a_split_follows_the_services_that_it_names(void **state)
+static void a_split_follows_the_services_that_it_names(void **)
 {
-	(void)state;
 	CREATE("shop", SHOP " mesh.split=shop=0,canary=10 mesh.split.header=beta=X-Beta:yes");
 	assert_string_equal(targets("shop"), "shop=1 ");
 	assert_true(ID_EMPTY(route("shop")->rules.v[0].service));
@@ -286,9 +276,8 @@ static void a_split_follows_the_services_that_it_names(void **state)
 	assert_string_equal(targets("shop"), "shop=1 beta=0 ");
 }
 
-static void a_service_that_can_sleep_is_called_at_its_last_port(void **state)
+static void a_service_that_can_sleep_is_called_at_its_last_port(void **)
 {
-	(void)state;
 	CREATE("shop", SHOP " mesh.autoscale=0-3 mesh.autoscale.idle=1h");
 	assert_true(route("shop")->targets.v[0].sleeps);
 	assert_int_equal(route("shop")->targets.v[0].port, 80);
@@ -314,10 +303,9 @@ static bool policy_allows(const char *client, const char *called)
 	return allowed;
 }
 
-static void policy_and_encryption_reach_the_route(void **state)
+static void policy_and_encryption_reach_the_route(void **)
 {
 	char id[MESH_ID_LEN + 1];
-	(void)state;
 	mesh_id_make(&w.rng, id);
 	struct store_tx *tx = store_tx_new(w.s, w.now);
 	struct md_network *n = store_tx_create(tx, STORE_NETWORK, id);
@@ -349,9 +337,8 @@ static void policy_and_encryption_reach_the_route(void **state)
 	assert_false(policy_allows("192.0.2.7", "shop:22"));
 }
 
-static void a_thousand_names_and_one_change(void **state)
+static void a_thousand_names_and_one_change(void **)
 {
-	(void)state;
 	for (int i = 0; i < 1000; i++) {
 		CLEAN_FREE char *name = xasprintf("s%d", i),
 				*words = xasprintf("mesh.http.host=s%d.test mesh.http.port=80", i);
@@ -387,9 +374,8 @@ static void set_staff(const char *text)
 	run();
 }
 
-static void further_routes_inherit_protection(void **state)
+static void further_routes_inherit_protection(void **)
 {
-	(void)state;
 	set_staff(ANN);
 	CREATE("shop", SHOP STAFF " mesh.http.compress=true mesh.http.routes.a.host=a.test mesh.http.routes.a.port=81 "
 	                          "mesh.http.routes.b.path=/b mesh.http.routes.b.auth.basic=none");
@@ -404,10 +390,9 @@ static void further_routes_inherit_protection(void **state)
 	CREATE("other", "mesh.http.host=a.test mesh.http.match.method=POST");
 }
 
-static void authentication_follows_its_secret_and_its_service(void **state)
+static void authentication_follows_its_secret_and_its_service(void **)
 {
 	CLEAN_BUF struct buf costly = { 0 };
-	(void)state;
 	REFUSED(try_create("shop", SHOP STAFF, NULL), "secret staff not found");
 	set_staff(ANN "bob:password");
 	REFUSED(try_create("shop", SHOP STAFF, NULL), "secret staff: line 2: its hash is none of");
@@ -429,9 +414,8 @@ static void authentication_follows_its_secret_and_its_service(void **state)
 	assert_int_equal(route("shop")->routes.v[0].users.n, 0);
 }
 
-static void no_split_leads_past_authentication(void **state)
+static void no_split_leads_past_authentication(void **)
 {
-	(void)state;
 	set_staff(ANN);
 	CREATE("admin", "mesh.http.host=admin.test");
 	CREATE("shop", SHOP " mesh.split=shop=1,admin=1");
@@ -454,9 +438,8 @@ static const char *listed_message(const char *name)
 	return text;
 }
 
-static void no_port_is_guessed_that_another_route_names(void **state)
+static void no_port_is_guessed_that_another_route_names(void **)
 {
-	(void)state;
 	CREATE("shop", SHOP);
 	listens("shop", 3000, 80);
 	assert_string_equal(ports("shop"), "80 ");
@@ -478,9 +461,8 @@ static void no_port_is_guessed_that_another_route_names(void **state)
 	assert_string_equal(ports("canary"), "80 ");
 }
 
-static void no_port_is_guessed_that_belongs_to_another_service_of_the_pod(void **state)
+static void no_port_is_guessed_that_belongs_to_another_service_of_the_pod(void **)
 {
-	(void)state;
 	set_staff(ANN);
 	CREATE("shop", SHOP " mesh.pod=one");
 	listens("shop", 3000, 80);
@@ -496,9 +478,8 @@ static void no_port_is_guessed_that_belongs_to_another_service_of_the_pod(void *
 	assert_string_equal(ports("shop"), "3000 ");
 }
 
-static void a_login_service_must_have_the_port_that_a_route_asks(void **state)
+static void a_login_service_must_have_the_port_that_a_route_asks(void **)
 {
-	(void)state;
 	CREATE("shop", "mesh.http.port=auto");
 	accepts("8000/tcp", 8000, 0);
 	CREATE("wiki", "mesh.http.host=wiki.test mesh.http.port=80 mesh.http.auth.forward=http://shop:9091");
@@ -516,9 +497,8 @@ static void a_login_service_must_have_the_port_that_a_route_asks(void **state)
 
 #define COSTLY " mesh.http.match.header.Cookie=a.*b.*!"
 
-static void a_costly_expression_is_refused_unless_the_service_has_it(void **state)
+static void a_costly_expression_is_refused_unless_the_service_has_it(void **)
 {
-	(void)state;
 	REFUSED(try_create("shop", SHOP COSTLY, NULL), "takes too long on 16 kB of cookies");
 	CREATE("shop", SHOP);
 	WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "shop")->meta.id, struct md_service, svc,
@@ -528,9 +508,8 @@ static void a_costly_expression_is_refused_unless_the_service_has_it(void **stat
 	DONE(try_rollback("shop"));
 }
 
-static void tls_to_tasks_needs_its_root(void **state)
+static void tls_to_tasks_needs_its_root(void **)
 {
-	(void)state;
 	CREATE("shop", SHOP " mesh.http.backend.tls=insecure" ADMIN(
 			       81) " mesh.http.routes.b.path=/b mesh.http.routes.b.backend.tls=none");
 	assert_string_equal(smap_get(&route("shop")->routes.v[1].options, "backend.tls"), "insecure");
@@ -556,9 +535,8 @@ static char *new_root(void)
 
 #define CLIENTS " mesh.http.auth.client=staff"
 
-static void the_authority_of_clients_follows_its_secret(void **state)
+static void the_authority_of_clients_follows_its_secret(void **)
 {
-	(void)state;
 	REFUSED(try_create("shop", SHOP CLIENTS, NULL), "secret staff not found");
 	free(new_root());
 	REFUSED(try_create("shop", SHOP CLIENTS " mesh.http.tls=off", NULL), "no client can show");
@@ -580,9 +558,8 @@ static void the_authority_of_clients_follows_its_secret(void **state)
 
 #define TLS_API " mesh.http.routes.api.path=/api mesh.http.backend.tls=verify mesh.http.backend.tls.root=staff"
 
-static void a_task_is_called_as_its_own_spec_says(void **state)
+static void a_task_is_called_as_its_own_spec_says(void **)
 {
-	(void)state;
 	CLEAN_FREE char *root = new_root();
 	CREATE("shop", SHOP " mesh.http.routes.api.port=81" TLS_API);
 	UPDATE("shop", "mesh.http.routes.api.port=82");
@@ -612,9 +589,8 @@ static void a_task_is_called_as_its_own_spec_says(void **state)
 	assert_false(route_earlier_use_secret(w.s, world_service(&w, "shop"), "staff00000000000000000000"));
 }
 
-static void an_update_waits_for_a_handshake_with_its_tasks(void **state)
+static void an_update_waits_for_a_handshake_with_its_tasks(void **)
 {
-	(void)state;
 	CREATE("shop", SHOP " mesh.http.port=443");
 	accepts("443/tcp", 443, 0);
 	run();
@@ -638,9 +614,8 @@ static int try_setup(uint32_t header_bytes)
 	return rc;
 }
 
-static void the_settings_reach_the_nodes(void **state)
+static void the_settings_reach_the_nodes(void **)
 {
-	(void)state;
 	CREATE("shop", SHOP);
 	assert_int_equal(try_setup(MD_DOOR_HEADERS_MAX), 0);
 	assert_int_equal(md_door_header_bytes(door.settings.setup), MD_DOOR_HEADERS_MAX);

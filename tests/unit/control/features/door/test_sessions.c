@@ -11,9 +11,8 @@
 /* The policy of api admits only 10.0.1.5. */
 static struct door_want want;
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	buf_puts(&want.routes.text, "=internal/10.0.1.2/8000/ r|-|api|api\n");
 	map_put(&want.clients, "=client/api/", NULL);
 	map_put(&want.clients, "=client/api/8/0A000105", &want);
@@ -21,16 +20,15 @@ static int setup(void **state)
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	buf_fini(&want.routes.text);
 	map_fini(&want.clients);
 	map_fini(&want.backends);
 	return 0;
 }
 
-static void the_old_process_is_asked_for_the_caller(void **state)
+static void the_old_process_is_asked_for_the_caller(void **)
 {
 	static const char sessions[] =
 		"0x11: proto=tcpv4 src=127.0.0.1:50000 fe=internal be=api.http srv=t ts=00 epoch=0 age=3s calls=3\n"
@@ -39,7 +37,6 @@ static void the_old_process_is_asked_for_the_caller(void **state)
 		"0x33: proto=tcpv4 src=10.0.1.6:40000 fe=internal be=api.http srv=t ts=00 epoch=0 age=3s calls=3\n";
 	struct door_plan closings = { 0 };
 	struct door_plan details = { 0 };
-	(void)state;
 
 	assert_false(
 		door_plan_forbidden(&want, &(struct door_have){ 0 }, sessions, strlen(sessions), &closings, &details));
@@ -59,9 +56,8 @@ static bool is_ended(const char *detail)
 	return ended;
 }
 
-static void only_a_forbidden_caller_loses_its_stream(void **state)
+static void only_a_forbidden_caller_loses_its_stream(void **)
 {
-	(void)state;
 	assert_true(is_ended(DETAIL("10.0.1.6", "10.0.1.2")));
 	assert_false(is_ended(DETAIL("10.0.1.5", "10.0.1.2")));
 	assert_false(is_ended(DETAIL("10.0.1.6", "10.0.1.9")));

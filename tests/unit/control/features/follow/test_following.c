@@ -50,7 +50,7 @@ static int ends(struct store *s, struct follow_result r)
 	return writes ? shop(s)->status.state : -1;
 }
 
-static void urls_of_repositories(void **state)
+static void urls_of_repositories(void **)
 {
 	static const char *const good[] = { "https://h/a@b.git", "ssh://me@h:2222/a", "me@h:a/b.git", "git@[::1]:a",
 		                            "git://[::1]/a",     "/srv/a b",          "file:///srv/a" };
@@ -67,7 +67,6 @@ static void urls_of_repositories(void **state)
 		                           "h:",
 		                           "[" };
 	struct store *s = new_cluster();
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(good); i++)
 		assert_int_equal(follow(s, good[i]), 0);
 	for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
@@ -75,12 +74,11 @@ static void urls_of_repositories(void **state)
 	store_free(s);
 }
 
-static void states_of_a_followed_stack(void **state)
+static void states_of_a_followed_stack(void **)
 {
 	const struct follow_result a = { S("a") }, b = { S("b") }, away = { .error = S("away") };
 	struct store *s = new_cluster();
 	CLEAN_FREE char *log = xasprintf("%*s\nlast\n", 2 * (int)FOLLOW_LOG_MAX, "first");
-	(void)state;
 	assert_int_equal(follow(s, "/a"), 0);
 	assert_int_equal(ends(s, away), MD_FOLLOW_PENDING);
 	assert_int_equal(ends(s, a), MD_FOLLOW_DEPLOYING);
@@ -127,7 +125,7 @@ static void fail_release(struct store *s, uint64_t number, enum cause cause, uin
 	assert_int_equal(shop(s)->status.state, MD_FOLLOW_FAILED);
 }
 
-static void only_a_missing_image_gives_a_commit_further_attempts(void **state)
+static void only_a_missing_image_gives_a_commit_further_attempts(void **)
 {
 	static const struct {
 		enum cause cause;
@@ -135,7 +133,6 @@ static void only_a_missing_image_gives_a_commit_further_attempts(void **state)
 	} cases[] = { { CAUSE_NO_IMAGE, 1, FOLLOW_ATTEMPTS },
 		      { CAUSE_EXIT, 1, 1 },
 		      { CAUSE_NO_IMAGE, MD_STEP_OVERTAKEN, 1 } };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct store *s = new_cluster();
 		struct store_tx *tx = begin(s);
@@ -153,12 +150,11 @@ static void only_a_missing_image_gives_a_commit_further_attempts(void **state)
 	}
 }
 
-static void a_post_is_given_up(void **state)
+static void a_post_is_given_up(void **)
 {
 	struct store *s = new_cluster();
 	struct posts next = { 0 };
 	unsigned attempts = 0;
-	(void)state;
 	assert_int_equal(follow(s, "/a"), 0);
 	struct store_tx *tx = begin(s);
 	assert_int_equal(follow_set_notify(tx, "shop", ID, &(struct md_notify){ S("https://me:pw@h:1?key@") }, NULL),
@@ -182,7 +178,7 @@ static void a_post_is_given_up(void **state)
 }
 
 /* RFC 4231, test case 2. */
-static void signatures_of_pushes(void **state)
+static void signatures_of_pushes(void **)
 {
 	static const char right[] = "sha256=5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843";
 	static const char hashed[] = "sha256:005725b48609c45e6b9205b7ff0279d9db830a1e9c1da0582e8a24a26b861700";
@@ -193,7 +189,6 @@ static void signatures_of_pushes(void **state)
 		                          { "Jefe", "Jefe", right },
 		                          { hashed, hashed, "Jefe" } };
 	CLEAN_BUF struct buf body = { 0 };
-	(void)state;
 	assert_false(push_is_signed("Jefe", &good[0], &body));
 	buf_puts(&body, "what do ya want for nothing?");
 	for (size_t i = 0; i < ARRAY_SIZE(good); i++)

@@ -14,9 +14,8 @@ static struct wire_holding has[N];
 static struct spare_node v[N];
 
 /* Node 0 is a manager. No node has the image; those with higher numbers have more room. */
-static int reset(void **state)
+static int reset(void **)
 {
-	(void)state;
 	for (size_t i = 0; i < N; i++) {
 		nodes[i] = (struct md_node){ .manager = i ? NULL : &status };
 		has[i] = (struct wire_holding){ .bytes = 100 };
@@ -33,9 +32,8 @@ static void assert_goes_to(const char *image, size_t node, bool nameless)
 	assert_int_equal(p.nameless, nameless);
 }
 
-static void a_single_copy_gets_a_second_one(void **state)
+static void a_single_copy_gets_a_second_one(void **)
 {
-	(void)state;
 	assert_int_equal(spare_plan(PINNED, v, N).verdict, SPARE_FINE);
 	has[0].id = one;
 	assert_int_equal(spare_plan(PINNED, v, 1).verdict, SPARE_FINE);
@@ -47,16 +45,14 @@ static void a_single_copy_gets_a_second_one(void **state)
 	assert_int_equal(spare_plan(PINNED, v, N).verdict, SPARE_FINE);
 }
 
-static void a_registry_is_copy_enough(void **state)
+static void a_registry_is_copy_enough(void **)
 {
-	(void)state;
 	has[0] = (struct wire_holding){ .id = one, .in_registry = true };
 	assert_int_equal(spare_plan(PINNED, v, N).verdict, SPARE_FINE);
 }
 
-static void nodes_that_are_full_drained_or_failed_come_last(void **state)
+static void nodes_that_are_full_drained_or_failed_come_last(void **)
 {
-	(void)state;
 	has[0].id = one;
 	v[3].room = 200;
 	nodes[2].spec.availability = MD_AVAIL_DRAIN;
@@ -70,9 +66,8 @@ static void nodes_that_are_full_drained_or_failed_come_last(void **state)
 	assert_ptr_equal(p.to, &v[1]);
 }
 
-static void a_name_without_digest_needs_two_managers(void **state)
+static void a_name_without_digest_needs_two_managers(void **)
 {
-	(void)state;
 	has[0].id = one;
 	has[3].id = two; /* neither a copy, nor a place for one */
 	assert_goes_to("app:1", 2, false);
@@ -84,9 +79,8 @@ static void a_name_without_digest_needs_two_managers(void **state)
 }
 
 /* With the name, the manager would vouch for the worker's image, and other nodes would run it. */
-static void a_workers_image_is_copied_without_its_name(void **state)
+static void a_workers_image_is_copied_without_its_name(void **)
 {
-	(void)state;
 	has[2].id = one;
 	assert_goes_to("app:1", 0, true);
 	has[0] = (struct wire_holding){ .id = one, .nameless = true };
@@ -99,11 +93,10 @@ static void a_workers_image_is_copied_without_its_name(void **state)
 	assert_ptr_equal(p.from, &v[0]);
 }
 
-static void services_without_tasks_and_previous_specs_need_their_images(void **state)
+static void services_without_tasks_and_previous_specs_need_their_images(void **)
 {
 	struct world w;
 	struct wire_needs needs = { 0 };
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 0, NULL);
 	world_update(&w, "web", image2);

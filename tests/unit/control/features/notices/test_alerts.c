@@ -108,9 +108,8 @@ static void add_services(unsigned count)
 	}
 }
 
-static void a_trouble_is_told_after_a_minute_and_at_its_end(void **state)
+static void a_trouble_is_told_after_a_minute_and_at_its_end(void **)
 {
-	(void)state;
 	add_services(1);
 	tells_nothing(DAY / 24);
 
@@ -126,9 +125,8 @@ static void a_trouble_is_told_after_a_minute_and_at_its_end(void **state)
 	assert_int_equal(status.alerts.n + memory.sightings.count, 0);
 }
 
-static void short_troubles_are_not_told(void **state)
+static void short_troubles_are_not_told(void **)
 {
-	(void)state;
 	for (int i = 0; i < 10; i++) {
 		node(2)->status.state = MD_NODE_DOWN;
 		tells_nothing(2 * ALERTS_ROUND_NS);
@@ -137,9 +135,8 @@ static void short_troubles_are_not_told(void **state)
 	}
 }
 
-static void a_dead_machine_is_not_thirty_services(void **state)
+static void a_dead_machine_is_not_thirty_services(void **)
 {
-	(void)state;
 	add_services(30);
 	node(1)->status.state = MD_NODE_DOWN;
 	tells_once(10 * MINUTE, "error node n1:", "Affected: s1, s2, s3, s4, s5, s6, s7, s8, s9, s10 and 20 more");
@@ -150,9 +147,8 @@ static void a_dead_machine_is_not_thirty_services(void **state)
 	tells_once(10 * MINUTE, "resolved node n1:", "");
 }
 
-static void a_full_disk_is_told_with_its_services(void **state)
+static void a_full_disk_is_told_with_its_services(void **)
 {
-	(void)state;
 	add_services(2);
 	set_disk(1, MD_DISK_NEARLY_FULL);
 	tells_once(10 * MINUTE, "warning node n1: its disk is nearly full", "meshctl image prune");
@@ -167,9 +163,8 @@ static void a_full_disk_is_told_with_its_services(void **state)
 	tells_once(10 * MINUTE, "error node n1: the leader does not hear", "");
 }
 
-static void callers_of_a_failing_service_are_part_of_its_notice(void **state)
+static void callers_of_a_failing_service_are_part_of_its_notice(void **)
 {
-	(void)state;
 	const struct md_task *caller = add_task(web = add_service(1, "web", ""), MD_TASK_RUNNING, 900);
 	add_exit(add_service(2, "db", ""), 3, 1);
 	report_outcomes(caller->node.s, caller,
@@ -179,9 +174,8 @@ static void callers_of_a_failing_service_are_part_of_its_notice(void **state)
 	tells_once(10 * MINUTE, "error service db: crash loop, 0 of 1 tasks run: the program fails", "Affected: web");
 }
 
-static void many_troubles_at_once_make_one_notice(void **state)
+static void many_troubles_at_once_make_one_notice(void **)
 {
-	(void)state;
 	for (unsigned k = 1; k <= 30; k++) {
 		CLEAN_FREE char *name = xasprintf("s%u", k);
 		add_exit(add_service(k, name, ""), 3, 1);
@@ -195,10 +189,9 @@ static void many_troubles_at_once_make_one_notice(void **state)
 		strstr(text, "|Also: service s") && strstr(text, ", service s30|"));
 }
 
-static void what_flaps_is_damped(void **state)
+static void what_flaps_is_damped(void **)
 {
 	size_t notices = 0;
-	(void)state;
 	for (int i = 0; i < 100; i++) {
 		node(2)->status.state = MD_NODE_DOWN;
 		notices += count_lines(told(2 * MINUTE));
@@ -209,9 +202,8 @@ static void what_flaps_is_damped(void **state)
 	tells_once(30 * MINUTE, "resolved node n2", "");
 }
 
-static void a_new_leader_repeats_nothing_and_tells_the_end(void **state)
+static void a_new_leader_repeats_nothing_and_tells_the_end(void **)
 {
-	(void)state;
 	node(2)->status.state = MD_NODE_DOWN;
 	tells_once(2 * MINUTE, "error node n2", "");
 
@@ -226,9 +218,8 @@ static void a_new_leader_repeats_nothing_and_tells_the_end(void **state)
 	tells_once(2 * MINUTE, "resolved node n2", "");
 }
 
-static void a_planned_reboot_is_told_only_if_the_machine_stays_off(void **state)
+static void a_planned_reboot_is_told_only_if_the_machine_stays_off(void **)
 {
-	(void)state;
 	add_services(2);
 	node(1)->description.leaving = true;
 	node(1)->status.state = MD_NODE_DOWN;
@@ -246,18 +237,16 @@ static void a_planned_reboot_is_told_only_if_the_machine_stays_off(void **state)
 	tells_once(2 * MINUTE, "error node n2: its disk is full", "");
 }
 
-static void a_drained_worker_may_be_off(void **state)
+static void a_drained_worker_may_be_off(void **)
 {
-	(void)state;
 	node(2)->spec.availability = MD_AVAIL_DRAIN;
 	tells_nothing(20 * MINUTE);
 	node(2)->status.state = MD_NODE_DOWN;
 	tells_nothing(20 * MINUTE);
 }
 
-static void a_slow_pull_has_ten_minutes(void **state)
+static void a_slow_pull_has_ten_minutes(void **)
 {
-	(void)state;
 	add_task(add_service(1, "web", "'ContainerSpec':{'Image':'large'}"), MD_TASK_PREPARING, 40);
 	tells_nothing(9 * MINUTE);
 	tells_once(2 * MINUTE, "warning service web:", "has been getting its image");
@@ -269,9 +258,8 @@ static struct md_task *of_run(struct md_task *t, uint64_t run)
 	return t;
 }
 
-static void a_failed_job_is_over_only_when_a_run_succeeds(void **state)
+static void a_failed_job_is_over_only_when_a_run_succeeds(void **)
 {
-	(void)state;
 	struct md_service *job = add_service(1, "invoices", "");
 	job->spec.mode.replicated_job = XNEW(struct md_replicated_job);
 	job->job_status = XNEW(struct md_job_status);
@@ -288,9 +276,8 @@ static void a_failed_job_is_over_only_when_a_run_succeeds(void **state)
 	tells_once(MINUTE, "resolved service invoices", "");
 }
 
-static void a_node_reports_its_own_faults(void **state)
+static void a_node_reports_its_own_faults(void **)
 {
-	(void)state;
 	const struct md_task *t = add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 900);
 	assert_int_equal(
 		send_record(id('n', 2), t,
@@ -305,9 +292,8 @@ static void a_node_reports_its_own_faults(void **state)
 	tells_once(2 * MINUTE, "error node n1: only root can write", "Affected: web");
 }
 
-static void logs_stay_out(void **state)
+static void logs_stay_out(void **)
 {
-	(void)state;
 	report(add_exit(add_service(1, "web", ""), 3, 1), "'Ended':true,'Log':['the variable HUNTER2 is not set']");
 	assert_non_null(strstr(assess("web"), "HUNTER2"));
 	why_facts_hide_logs(&facts);
@@ -321,9 +307,8 @@ static void add_user(struct md_cluster *c, const char *name, int64_t valid_ns)
 		(struct md_user){ xstrdup(name), .created_at = expires_at - valid_ns, .expires_at = expires_at };
 }
 
-static void a_certificate_that_ends_soon_is_told_once(void **state)
+static void a_certificate_that_ends_soon_is_told_once(void **)
 {
-	(void)state;
 	struct md_cluster *c = store_tx_create(tx, STORE_CLUSTER, id('c', 1));
 	add_user(c, "ada", 90 * DAY);
 	add_user(c, "ci", 4 * DAY);
@@ -334,9 +319,8 @@ static void a_certificate_that_ends_soon_is_told_once(void **state)
 	tells_nothing(10 * MINUTE);
 }
 
-static void each_rollback_is_told(void **state)
+static void each_rollback_is_told(void **)
 {
-	(void)state;
 	add_services(1);
 	for (int64_t ago = 2 * MINUTE; ago; ago -= MINUTE) {
 		struct md_service *v = store_tx_edit(tx, STORE_SERVICE, id('s', 1));
@@ -356,9 +340,8 @@ static struct md_task *add_pending(const struct md_service *v)
 	return t;
 }
 
-static void a_job_that_waits_for_a_dead_machine_does_not_hang(void **state)
+static void a_job_that_waits_for_a_dead_machine_does_not_hang(void **)
 {
-	(void)state;
 	struct md_service *job = add_service(1, "nightly", "'Placement':{'Constraints':['node.hostname==n2']}");
 	job->spec.mode.replicated_job = XNEW(struct md_replicated_job);
 	smap_set(&job->spec.labels, "mesh.cron", "* * * * *");
@@ -370,18 +353,16 @@ static void a_job_that_waits_for_a_dead_machine_does_not_hang(void **state)
 	tells_once(10 * MINUTE, "error node n2:", "Affected: nightly");
 }
 
-static void a_dead_machine_is_not_blamed_for_a_task_that_is_too_large_for_it(void **state)
+static void a_dead_machine_is_not_blamed_for_a_task_that_is_too_large_for_it(void **)
 {
-	(void)state;
 	node(2)->status.state = MD_NODE_DOWN;
 	tells_once(10 * MINUTE, "error node n2:", "");
 	add_pending(add_service(1, "large", "'Resources':{'Reservations':{'MemoryBytes':900000000000}}"));
 	tells_once(10 * MINUTE, "error service large:", "To do: reserve less");
 }
 
-static void a_machine_with_data_is_to_be_started_first(void **state)
+static void a_machine_with_data_is_to_be_started_first(void **)
 {
-	(void)state;
 	struct md_volume *v = store_tx_create(tx, STORE_VOLUME, id('v', 1));
 	struct md_volume_copy *c = LIST_ADD(&v->copies);
 	mesh_id_set(c->node.s, id('n', 2));
@@ -395,7 +376,7 @@ static void a_machine_with_data_is_to_be_started_first(void **state)
 	tells_once(10 * MINUTE, "error service db:", "To do: start n2, which has the data. Or, to start empty");
 }
 
-static void a_url_that_cannot_work_is_refused(void **state)
+static void a_url_that_cannot_work_is_refused(void **)
 {
 	static const char *const good[] = { "https://a.test", "http://u:p%40s@a.test:8080/x@y", "http://[::1]:80/",
 		                            "http://[::1]" };
@@ -405,7 +386,6 @@ static void a_url_that_cannot_work_is_refused(void **state)
 		                           "http://a.test:0",
 		                           "http:///x",
 		                           "http://:80" };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(good); i++)
 		assert_int_equal(notice_check(store, &(struct md_notify){ .url = (char *)(uintptr_t)good[i] }, NULL),
 		                 0);
@@ -433,9 +413,8 @@ static void set_facts(const char *outcomes, const char *clients)
 	assert_int_equal(send_record(t->node.s, t, json), 0);
 }
 
-static void no_open_warning_hides_that_clients_fail(void **state)
+static void no_open_warning_hides_that_clients_fail(void **)
 {
-	(void)state;
 	add_services(1);
 	set_facts(CALLS_IN_VAIN, NULL);
 	tells_once(10 * MINUTE, "warning service s1:", "it calls 192.0.2.9:4318");
@@ -444,9 +423,8 @@ static void no_open_warning_hides_that_clients_fail(void **state)
 	tells_once(2 * MINUTE, "error service s1: 1 of 1 tasks run: its clients fail", "");
 }
 
-static void an_alert_ends_only_with_a_success(void **state)
+static void an_alert_ends_only_with_a_success(void **)
 {
-	(void)state;
 	add_services(1);
 	set_facts(HANGS, NULL);
 	tells_once(2 * MINUTE, "error service s1:", "its clients fail");
@@ -464,9 +442,8 @@ static void an_alert_ends_only_with_a_success(void **state)
 	tells_once(10 * MINUTE, "resolved service s1: over after", "");
 }
 
-static void a_server_that_runs_again_must_also_answer(void **state)
+static void a_server_that_runs_again_must_also_answer(void **)
 {
-	(void)state;
 	struct md_service *v = add_service(1, "web", "");
 	smap_set(&v->spec.labels, "mesh.http.host", "shop.test");
 	add_exit(v, 3, 30);
@@ -479,9 +456,8 @@ static void a_server_that_runs_again_must_also_answer(void **state)
 	tells_once(MINUTE, "resolved service web: over after", "");
 }
 
-static void a_removed_service_is_called_removed(void **state)
+static void a_removed_service_is_called_removed(void **)
 {
-	(void)state;
 	add_services(1);
 	set_facts(HANGS, NULL);
 	tells_once(2 * MINUTE, "error service s1:", "");
@@ -490,9 +466,8 @@ static void a_removed_service_is_called_removed(void **state)
 	tells_once(2 * MINUTE, "resolved service s1: the service was removed after", "");
 }
 
-static void harm_is_part_of_the_notice_about_its_root(void **state)
+static void harm_is_part_of_the_notice_about_its_root(void **)
 {
-	(void)state;
 	add_services(1);
 	set_facts(HANGS, NULL);
 	set_disk(1, MD_DISK_FULL);
@@ -506,9 +481,8 @@ static void add_surveyed(enum finding_code code, int severity, const char *node,
 	finding_add(&surveyed, severity, code, node, "repair it", "it is broken")->peer = xstrdup(peer);
 }
 
-static void the_way_between_two_nodes_is_one_notice(void **state)
+static void the_way_between_two_nodes_is_one_notice(void **)
 {
-	(void)state;
 	add_services(3);
 	assess("");
 	const struct md_task *t = store_get(store, STORE_TASK, id('t', tasks));
@@ -523,9 +497,8 @@ static void the_way_between_two_nodes_is_one_notice(void **state)
 	tells_nothing(10 * MINUTE);
 }
 
-static void a_wrong_clock_is_told_and_the_setup_is_not(void **state)
+static void a_wrong_clock_is_told_and_the_setup_is_not(void **)
 {
-	(void)state;
 	add_surveyed(FOUND_DRIVER, FINDING_WARNING, "n1", NULL);
 	add_surveyed(FOUND_VERSION, FINDING_WARNING, "n1", NULL);
 	tells_nothing(10 * MINUTE);
@@ -575,9 +548,8 @@ static void no_text_of_a_spec_is_posted(void **state)
 	}
 }
 
-static void a_notice_says_the_state_of_its_service(void **state)
+static void a_notice_says_the_state_of_its_service(void **)
 {
-	(void)state;
 	add_exit(add_service(1, "once", "'RestartPolicy':{'Condition':'none'}"), 3, 30);
 	tells_once(MINUTE, "error service once: its restart policy has given up, 0 of 1 tasks run: ", "exit code 3");
 
@@ -594,9 +566,8 @@ static void a_notice_says_the_state_of_its_service(void **state)
 	tells_once(2 * MINUTE, "error service paused: paused update, ", "exit code 3");
 }
 
-static void a_remedy_keeps_its_commands_and_marks_alternatives(void **state)
+static void a_remedy_keeps_its_commands_and_marks_alternatives(void **)
 {
-	(void)state;
 	node(2)->spec.role = MD_ROLE_MANAGER;
 	node(2)->status.state = MD_NODE_DOWN;
 	tells_once(2 * MINUTE, "error node n2:",

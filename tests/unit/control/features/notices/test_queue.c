@@ -27,10 +27,9 @@ static char *shown(const struct md_notices_status *st, const char *member)
 	return text;
 }
 
-static void each_chat_gets_its_text(void **state)
+static void each_chat_gets_its_text(void **)
 {
 	SCH_LOCAL(md_notices_status, st);
-	(void)state;
 	add(&st, "node n2", "it is down\nTo do: start it");
 
 	CLEAN_FREE char *plain = shown(&st, "Plain");
@@ -42,13 +41,12 @@ static void each_chat_gets_its_text(void **state)
 	assert_string_equal(discord, slack);
 }
 
-static void users_text_mentions_nobody(void **state)
+static void users_text_mentions_nobody(void **)
 {
 	static const char *const unsafe[] = {
 		"@here", "@channel", "@everyone", "<", ">", "````", "\033", "\xff", "a\nb"
 	};
 	SCH_LOCAL(md_notices_status, st);
-	(void)state;
 	add(&st, "node @here a\nb",
 	    "<!channel> <@U1> x.@channel ```` (@everyone) <https://a|b> \033[2J \xff app@sha256:0f");
 
@@ -62,11 +60,10 @@ static void users_text_mentions_nobody(void **state)
 	assert_string_equal(strstr(strstr(text, "```") + 3, "```"), "```");
 }
 
-static void a_long_notice_fits_discord(void **state)
+static void a_long_notice_fits_discord(void **)
 {
 	SCH_LOCAL(md_notices_status, st);
 	CLEAN_BUF struct buf text = { 0 };
-	(void)state;
 	for (int i = 0; i < 3000; i++)
 		buf_puts(&text, "<\xf0\x9f\x92\xbe");
 	add(&st, buf_str(&text), buf_str(&text));
@@ -77,11 +74,10 @@ static void a_long_notice_fits_discord(void **state)
 	assert_null(strstr(content, "?"));
 }
 
-static void no_command_is_cut(void **state)
+static void no_command_is_cut(void **)
 {
 	SCH_LOCAL(md_notices_status, st);
 	CLEAN_BUF struct buf text = { 0 };
-	(void)state;
 	for (int i = 0; i < 100; i++)
 		buf_puts(&text, "  meshctl node rm n1 n2 n3\n");
 	add(&st, "cluster", buf_str(&text));
@@ -90,10 +86,9 @@ static void no_command_is_cut(void **state)
 	assert_non_null(strstr(details, " n3\n...\nSince"));
 }
 
-static void ntfy_gets_a_title_and_a_priority(void **state)
+static void ntfy_gets_a_title_and_a_priority(void **)
 {
 	SCH_LOCAL(md_notices_status, st);
-	(void)state;
 	add(&st, "node n2", "it is down");
 
 	CLEAN_FREE char *title = shown(&st, "Title");
@@ -102,10 +97,9 @@ static void ntfy_gets_a_title_and_a_priority(void **state)
 	assert_string_equal(header, "X-Priority: high");
 }
 
-static void a_full_queue_keeps_its_first_and_its_newest(void **state)
+static void a_full_queue_keeps_its_first_and_its_newest(void **)
 {
 	SCH_LOCAL(md_notices_status, st);
-	(void)state;
 	for (int i = 0; i < MD_NOTICES_MAX + 7; i++) {
 		CLEAN_FREE char *text = xasprintf("%d", i);
 		add(&st, "cluster", text);
@@ -121,11 +115,10 @@ static void a_full_queue_keeps_its_first_and_its_newest(void **state)
 	assert_null(strstr(second, "given up"));
 }
 
-static void the_inbox_is_taken_once(void **state)
+static void the_inbox_is_taken_once(void **)
 {
 	SCH_LOCAL(md_notices_status, st);
 	struct md_notice waiting[] = { { .number = 1 }, { .number = 2 } };
-	(void)state;
 	queue_take(&st, &(struct md_notice_list){ waiting, 1 });
 	queue_take(&st, &(struct md_notice_list){ waiting, 2 });
 	assert_int_equal(st.queue.n, 2);
@@ -148,9 +141,8 @@ static int64_t attempted_for(const struct post_result *r)
 	return now;
 }
 
-static void a_receiver_that_is_down_has_a_day(void **state)
+static void a_receiver_that_is_down_has_a_day(void **)
 {
-	(void)state;
 	assert_in_range(attempted_for(&(struct post_result){ "down" }), POST_AGE_MAX_NS,
 	                POST_AGE_MAX_NS + POST_DELAY_MAX_NS);
 	assert_true(attempted_for(&(struct post_result){ "no route", 404 }) >= POST_AGE_MAX_NS);
@@ -164,9 +156,8 @@ static int64_t delay_after(const char *output)
 	return post_delay_ns(&(struct post){ 0 }, &r);
 }
 
-static void retry_after_is_obeyed_within_a_limit(void **state)
+static void retry_after_is_obeyed_within_a_limit(void **)
 {
-	(void)state;
 	assert_int_equal(delay_after("429 30\n"), 30 * NS_PER_SEC);
 	assert_int_equal(delay_after("429 99999999999999999999999\n"), POST_WAIT_MAX_NS);
 	assert_int_equal(delay_after("429 -5\n"), NS_PER_SEC);

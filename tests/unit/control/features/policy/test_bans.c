@@ -50,7 +50,7 @@ static size_t banned(const struct world *w)
 	return n;
 }
 
-static void each_ban_has_one_spelling(void **state)
+static void each_ban_has_one_spelling(void **)
 {
 	static const char *const rows[][2] = {
 		{ "192.0.2.7/32", "192.0.2.7" },
@@ -66,7 +66,6 @@ static void each_ban_has_one_spelling(void **state)
 	};
 	struct ban b;
 	char text[BAN_TEXT_MAX];
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		assert_int_equal(ban_parse(rows[i][0], &b, NULL), 0);
 		assert_string_equal(ban_format(&b, text), rows[i][1]);
@@ -78,10 +77,9 @@ static void each_ban_has_one_spelling(void **state)
 	}
 }
 
-static void bans_end_in_time_under_any_leader(void **state)
+static void bans_end_in_time_under_any_leader(void **)
 {
 	struct world w;
-	(void)state;
 	world_open(&w, 1);
 	int64_t first = w.now + 60 * NS_PER_SEC, second = first + 60 * NS_PER_SEC;
 	assert_int_equal(ban(&w, "192.0.2.1 192.0.2.2 192.0.2.3", first, NULL), 0);
@@ -105,12 +103,11 @@ static void bans_end_in_time_under_any_leader(void **state)
 	world_close(&w);
 }
 
-static void the_most_bans_fit_one_entry_of_the_log(void **state)
+static void the_most_bans_fit_one_entry_of_the_log(void **)
 {
 	struct world w;
 	struct str_list l = { 0 };
 	struct buf cmd = { 0 };
-	(void)state;
 	world_open(&w, 1);
 	l.v = xcalloc(BANS_MAX, sizeof(*l.v)); /* AddressSanitizer would copy the list for each strs_add */
 	for (unsigned i = 0; i < BANS_MAX; i++)
@@ -152,11 +149,10 @@ static void sends(const struct world *w, struct desired *node, const char *want)
 	buf_fini(&text);
 }
 
-static void a_node_changes_only_what_differs(void **state)
+static void a_node_changes_only_what_differs(void **)
 {
 	struct world w;
 	struct desired node = { 0 };
-	(void)state;
 	world_open(&w, 1);
 	assert_int_equal(ban(&w, "192.0.2.1 2001:db8::1 10.1.0.0/16", 0, NULL), 0);
 	sends(&w, &node,

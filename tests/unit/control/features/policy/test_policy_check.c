@@ -108,7 +108,7 @@ static char *answer(const struct world *w, const char *from, const char *to)
 
 #define PAY_REFUSES "no: mesh.allow.to=dns:api.pay.example:443,dns:*.s3.example,192.0.2.0/24:22 of pay"
 
-static void the_rule_that_decides(void **state)
+static void the_rule_that_decides(void **)
 {
 	static const struct {
 		const char *from, *to, *want;
@@ -179,7 +179,6 @@ static void the_rule_that_decides(void **state)
 		{ "other", "10.7.0.250:80", "10.7.0.250: no service or task of network 'net' has this address" },
 	};
 	struct world w;
-	(void)state;
 	shop(&w);
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		CLEAN_FREE char *got = answer(&w, rows[i].from, rows[i].to);
@@ -190,10 +189,9 @@ static void the_rule_that_decides(void **state)
 }
 
 /* By an address the answer is the same, but a task's own is not divided by a split. */
-static void addresses_name_services(void **state)
+static void addresses_name_services(void **)
 {
 	struct world w;
-	(void)state;
 	shop(&w);
 	const struct md_service *mix = world_service(&w, "mix");
 	const char *vip = mix->endpoint.vips.v[0].addr, *own = task_of(&w, "mix", 0)->attachments.v[0].addresses.v[0];
@@ -221,7 +219,7 @@ static char *joined(const struct policy_row *r)
 
 #define IS_SERVICE " (it is a service: write its name without 'dns:')"
 
-static void a_row_names_who_gets_through(void **state)
+static void a_row_names_who_gets_through(void **)
 {
 	static const struct {
 		const char *service, *want;
@@ -250,7 +248,6 @@ static void a_row_names_who_gets_through(void **state)
 		  "policy | outside | everybody | 203.0.113.0/24 (mesh.publish.sources=192.0.2.7 of clients)" },
 	};
 	struct world w;
-	(void)state;
 	shop(&w);
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct policy_row r;

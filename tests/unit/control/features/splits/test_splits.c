@@ -53,10 +53,9 @@ static void expect(const struct world *w, unsigned has, const char *label, const
 		fail_msg("%u %s=%s: '%s'", has, label, value, got);
 }
 
-static void named_services_must_be_where_the_traffic_arrives(void **state)
+static void named_services_must_be_where_the_traffic_arrives(void **)
 {
 	struct world w;
-	(void)state;
 	canaries(&w);
 	expect(&w, 0, MD_LABEL_SPLIT, "web=9,inner=1,later=1", NULL);
 	expect(&w, HOST_PORT, MD_LABEL_SPLIT, "web=9,inner=1", NULL);
@@ -70,10 +69,9 @@ static void named_services_must_be_where_the_traffic_arrives(void **state)
 	world_close(&w);
 }
 
-static void rules_need_something_that_follows_them(void **state)
+static void rules_need_something_that_follows_them(void **)
 {
 	struct world w;
-	(void)state;
 	canaries(&w);
 	expect(&w, 0, MD_LABEL_SPLIT_FROM, "routed=::1", "the service has neither");
 	expect(&w, HOST_PORT, MD_LABEL_SPLIT_FROM, "routed=::1", "the service has neither");
@@ -90,12 +88,11 @@ static void with_ranges(struct md_service_spec *s)
 	smap_set(&s->labels, MD_LABEL_SPLIT_FROM, "routed=10.0.0.0/8,later=10.1.0.0/16,routed=10.1.1.1");
 }
 
-static void nodes_get_the_services_of_ranges_without_a_weight(void **state)
+static void nodes_get_the_services_of_ranges_without_a_weight(void **)
 {
 	struct world w;
 	struct dp_change c = { 0 };
 	char key[WORLD_KEY_MAX];
-	(void)state;
 	canaries(&w);
 	world_add_service(&w, "web", 1, with_ranges);
 	world_run(&w);

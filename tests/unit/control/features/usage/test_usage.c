@@ -7,10 +7,9 @@
 
 #define assert_near(a, b) assert_true(fabs((double)(a) - (double)(b)) < 1e-3)
 
-static void points_are_means_and_gaps_stay_gaps(void **state)
+static void points_are_means_and_gaps_stay_gaps(void **)
 {
 	struct series s = { .width = 1 };
-	(void)state;
 	series_add(&s, 0, SERIES_STEP, (double[]){ NAN });
 	series_add(&s, SERIES_STEP, SERIES_STEP, (double[]){ 2 });
 	series_add(&s, SERIES_STEP + 1, SERIES_STEP, (double[]){ 4 });
@@ -41,11 +40,10 @@ static void report(struct usage *u, const struct world *w, const char *node, con
 	usage_heard(u, w->s, node, &answer, now);
 }
 
-static void services_are_the_sum_of_their_tasks(void **state)
+static void services_are_the_sum_of_their_tasks(void **)
 {
 	struct usage u = { 0 };
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 2, NULL);
 	world_run_for(&w, NS_PER_SEC);
@@ -78,12 +76,11 @@ static void services_are_the_sum_of_their_tasks(void **state)
 	world_close(&w);
 }
 
-static void memory_is_bounded(void **state)
+static void memory_is_bounded(void **)
 {
 	struct usage u = { 0 };
 	struct world w;
 	size_t hours = 0;
-	(void)state;
 	three_nodes(&w);
 	for (int i = 0; i < USAGE_SERIES_MAX + 5; i++) {
 		CLEAN_FREE char *name = xasprintf("s%d", i);

@@ -64,10 +64,9 @@ static void assert_deploy(struct world *w, struct wire_path on_n1, struct wire_p
 
 static const struct wire_path nothing, files = { .has_files = true, .size = 9 };
 
-static void all_nodes_are_asked_before_a_folder_is_made(void **state)
+static void all_nodes_are_asked_before_a_folder_is_made(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	world_add_service(&w, "db", 1, saved);
 	run(&w);
@@ -81,10 +80,9 @@ static void all_nodes_are_asked_before_a_folder_is_made(void **state)
 	world_close(&w);
 }
 
-static void a_node_that_is_down_is_not_awaited(void **state)
+static void a_node_that_is_down_is_not_awaited(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	node_is(&w, "n2", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
 	world_add_service(&w, "db", 1, saved);
@@ -101,11 +99,10 @@ static void inner(struct md_service_spec *s)
 	str_set(&s->task.container->mounts.v[0].source, "/p/data/uploads");
 }
 
-static void nested_folders_are_placed_together(void **state)
+static void nested_folders_are_placed_together(void **)
 {
 	struct wire_path looks[] = { { .path = (char *)"/p/data" }, { .path = (char *)"/p/data/uploads" } };
 	struct world w;
-	(void)state;
 	cluster(&w);
 	for (char name[] = "n0"; name[1] < '3'; name[1]++)
 		say(&w, name, &(struct wire_volumes){ .paths = { looks, ARRAY_SIZE(looks) } });
@@ -119,10 +116,9 @@ static void nested_folders_are_placed_together(void **state)
 	world_close(&w);
 }
 
-static void written_data_is_kept_or_followed(void **state)
+static void written_data_is_kept_or_followed(void **)
 {
 	struct world w;
-	(void)state;
 	db_on_n1(&w, true);
 	assert_deploy(&w, nothing, nothing, "keep /p/data n1");
 	assert_deploy(&w, files, files, "keep /p/data n1");
@@ -135,10 +131,9 @@ static void written_data_is_kept_or_followed(void **state)
 	world_close(&w);
 }
 
-static void unwritten_files_follow_the_stack_file(void **state)
+static void unwritten_files_follow_the_stack_file(void **)
 {
 	struct world w;
-	(void)state;
 	db_on_n1(&w, false);
 	assert_deploy(&w, nothing, files, "found /q/data n2");
 
@@ -147,10 +142,9 @@ static void unwritten_files_follow_the_stack_file(void **state)
 	world_close(&w);
 }
 
-static void a_task_waits_for_a_missing_folder(void **state)
+static void a_task_waits_for_a_missing_folder(void **)
 {
 	struct world w;
-	(void)state;
 	db_on_n1(&w, true);
 	lists(&w, (struct wire_volume){ .missing = true, .deleted = true, .written = true });
 	world_update(&w, "db", image2);
@@ -165,10 +159,9 @@ static void a_task_waits_for_a_missing_folder(void **state)
 	world_close(&w);
 }
 
-static void only_a_deleted_folder_of_a_removed_service_starts_afresh(void **state)
+static void only_a_deleted_folder_of_a_removed_service_starts_afresh(void **)
 {
 	struct world w;
-	(void)state;
 	db_on_n1(&w, true);
 	delete (&w, STORE_SERVICE, "db");
 	run(&w);
@@ -187,9 +180,8 @@ static void elsewhere(struct md_service_spec *s)
 	str_set(&s->task.container->mounts.v[0].source, "/q/data");
 }
 
-static void an_update_to_another_path_is_warned_of(void **state)
+static void an_update_to_another_path_is_warned_of(void **)
 {
-	(void)state;
 	for (size_t written = 0; written <= 1; written++) {
 		struct world w;
 		CLEAN_STRS struct str_list warnings = { 0 };
@@ -212,12 +204,11 @@ static void external(struct md_service_spec *s)
 		                   .volume = XNEW(struct md_volume_options) };
 }
 
-static void an_external_volume_that_no_node_has_is_named(void **state)
+static void an_external_volume_that_no_node_has_is_named(void **)
 {
 	struct world w;
 	struct wire_volume volumes[] = { { .name = (char *)"blog_pgdata" }, { .name = (char *)"uploads" } };
 	CLEAN_STRS struct str_list warnings = { 0 };
-	(void)state;
 	cluster(&w);
 	world_add_service(&w, "db", 0, external);
 	say(&w, "n0", &(struct wire_volumes){ 0 });

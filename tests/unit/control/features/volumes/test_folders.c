@@ -121,10 +121,9 @@ static void bound_db(struct world *w, void (*set)(struct md_service_spec *))
 
 /* ---- tests ---- */
 
-static void a_task_stays_with_its_folder(void **state)
+static void a_task_stays_with_its_folder(void **)
 {
 	struct world w;
-	(void)state;
 	bound_db(&w, data);
 	char id[MESH_ID_LEN + 1];
 	mesh_id_set(id, wanted(&w, "db", 1)->meta.id);
@@ -158,10 +157,9 @@ static void a_task_stays_with_its_folder(void **state)
 	world_close(&w);
 }
 
-static void it_waits_for_its_node_and_for_the_task_before_it(void **state)
+static void it_waits_for_its_node_and_for_the_task_before_it(void **)
 {
 	struct world w;
-	(void)state;
 	bound_db(&w, data);
 	NODE_EDIT(&w, "n1", n->description.leaving = true);
 	run(&w);
@@ -184,10 +182,9 @@ static void it_waits_for_its_node_and_for_the_task_before_it(void **state)
 	world_close(&w);
 }
 
-static void only_the_label_or_forget_ends_the_wait(void **state)
+static void only_the_label_or_forget_ends_the_wait(void **)
 {
 	struct world w;
-	(void)state;
 	bound_db(&w, data);
 	node_is(&w, "n1", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
 	world_update(&w, "db", disposable);
@@ -210,10 +207,9 @@ static void only_the_label_or_forget_ends_the_wait(void **state)
 	world_close(&w);
 }
 
-static void a_pod_runs_on_during_a_drain_unless_that_is_forced(void **state)
+static void a_pod_runs_on_during_a_drain_unless_that_is_forced(void **)
 {
 	struct world w;
-	(void)state;
 	bound_db(&w, data_in_pod);
 	world_add_service(&w, "side", 1, in_pod);
 	run(&w);
@@ -236,7 +232,7 @@ static void a_pod_runs_on_during_a_drain_unless_that_is_forced(void **state)
 	world_close(&w);
 }
 
-static void other_mounts_bind_nobody(void **state)
+static void other_mounts_bind_nobody(void **)
 {
 	static const struct {
 		void (*set)(struct md_service_spec *);
@@ -245,7 +241,6 @@ static void other_mounts_bind_nobody(void **state)
 	} cases[] = {
 		{ data, 1, "/other" }, { read_only, 1, "/p/data" }, { data, 2, "/p/data" }, { global, 1, "/p/data" }
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct world w;
 		db_on_n1(&w, cases[i].replicas, cases[i].set);
@@ -259,10 +254,9 @@ static void other_mounts_bind_nobody(void **state)
 	}
 }
 
-static void a_task_waits_for_a_volume_and_the_folder_beside_it(void **state)
+static void a_task_waits_for_a_volume_and_the_folder_beside_it(void **)
 {
 	struct world w;
-	(void)state;
 	db_on_n1(&w, 1, with_volume);
 	says_made(&w, 1, "/p/data");
 	NODE_EDIT(&w, "n1", smap_set(&n->spec.labels, MD_LABEL_DRAIN, MD_DRAIN_STOP));
@@ -272,10 +266,9 @@ static void a_task_waits_for_a_volume_and_the_folder_beside_it(void **state)
 	world_close(&w);
 }
 
-static void each_slot_has_its_own_folder(void **state)
+static void each_slot_has_its_own_folder(void **)
 {
 	struct world w;
-	(void)state;
 	db_on_n1(&w, 2, by_slot);
 	says_made(&w, 2, "/p/2");
 	assert_false(is_bound(&w, "db", 1));
@@ -283,11 +276,10 @@ static void each_slot_has_its_own_folder(void **state)
 	world_close(&w);
 }
 
-static void a_report_binds_a_task_from_before_the_upgrade(void **state)
+static void a_report_binds_a_task_from_before_the_upgrade(void **)
 {
 	struct world w;
 	struct wire_data d = { WIRE_BIND, (char[]){ "/p/data" }, .service = (char[]){ "db" }, .made = true };
-	(void)state;
 	db_on_n1(&w, 1, data);
 	assert_null(folder(&w));
 
@@ -303,10 +295,9 @@ static void bind_in_node(struct world *w, const char *path)
 	NODE_EDIT(w, "n1", *LIST_ADD(&n->folders) = ((struct md_folder){ xstrdup("db"), xstrdup(path), 1 }));
 }
 
-static void stored_bindings_migrate(void **state)
+static void stored_bindings_migrate(void **)
 {
 	struct world w;
-	(void)state;
 	db_on_n1(&w, 0, data);
 	for (size_t i = 0; i < MIGRATE_OBJECTS_MAX; i++) {
 		CLEAN_FREE char *other = xasprintf("/other/%zu", i);
@@ -329,10 +320,9 @@ static void stored_bindings_migrate(void **state)
 }
 
 /* While versions were mixed, a binding was both in its node and in a volume. */
-static void a_binding_that_was_ended_does_not_migrate_again(void **state)
+static void a_binding_that_was_ended_does_not_migrate_again(void **)
 {
 	struct world w;
-	(void)state;
 	db_on_n1(&w, 0, data);
 	bind_in_node(&w, "/p/data");
 	world_upgrade(&w);
@@ -345,10 +335,9 @@ static void a_binding_that_was_ended_does_not_migrate_again(void **state)
 	world_close(&w);
 }
 
-static void services_that_share_a_folder_stay_together(void **state)
+static void services_that_share_a_folder_stay_together(void **)
 {
 	struct world w;
-	(void)state;
 	cluster_without_files(&w);
 	world_add_service(&w, "db", 1, saved);
 	world_add_service(&w, "worker", 1, saved);
@@ -373,10 +362,9 @@ static void services_that_share_a_folder_stay_together(void **state)
 	world_close(&w);
 }
 
-static void a_reader_that_comes_first_runs_with_the_writer(void **state)
+static void a_reader_that_comes_first_runs_with_the_writer(void **)
 {
 	struct world w;
-	(void)state;
 	cluster_without_files(&w);
 	world_add_service(&w, "reader", 1, saved_read_only);
 	run(&w);
@@ -388,10 +376,9 @@ static void a_reader_that_comes_first_runs_with_the_writer(void **state)
 	world_close(&w);
 }
 
-static void a_task_leaves_a_node_that_lacks_the_path(void **state)
+static void a_task_leaves_a_node_that_lacks_the_path(void **)
 {
 	struct world w;
-	(void)state;
 	cluster_without_files(&w);
 	world_add_service(&w, "db", 1, saved);
 	world_settle(&w);
@@ -405,9 +392,8 @@ static void a_task_leaves_a_node_that_lacks_the_path(void **state)
 	world_close(&w);
 }
 
-static void the_files_of_a_release_bind_nobody(void **state)
+static void the_files_of_a_release_bind_nobody(void **)
 {
-	(void)state;
 	for (int64_t written = 0; written <= 1; written++) {
 		struct world w;
 		db_on_n1(&w, 1, shipped);
@@ -419,11 +405,10 @@ static void the_files_of_a_release_bind_nobody(void **state)
 	}
 }
 
-static void a_folder_moves_with_a_volume_but_does_not_fail_over(void **state)
+static void a_folder_moves_with_a_volume_but_does_not_fail_over(void **)
 {
 	struct world w;
 	struct move_group g;
-	(void)state;
 	bound_db(&w, with_volume);
 	report(&w, "n1", 1);
 	struct store_tx *tx = store_tx_new(w.s, w.now);
@@ -438,10 +423,9 @@ static void a_folder_moves_with_a_volume_but_does_not_fail_over(void **state)
 	world_close(&w);
 }
 
-static void one_label_that_asks_for_backups_wins(void **state)
+static void one_label_that_asks_for_backups_wins(void **)
 {
 	struct world w;
-	(void)state;
 	db_on_n1(&w, 1, saved);
 	world_add_service(&w, "worker", 1, saved);
 	run(&w);
@@ -455,12 +439,11 @@ static void one_label_that_asks_for_backups_wins(void **state)
 	world_close(&w);
 }
 
-static void labels_are_checked(void **state)
+static void labels_are_checked(void **)
 {
 	struct mesh_err err = { 0 };
 	CLEAN_STRS struct str_list warnings = { 0 };
 	SCH_LOCAL(md_service_spec, spec);
-	(void)state;
 	label_false(&spec);
 	assert_int_equal(folders_admit(&spec, &err), 0);
 	folders_warn(&spec, &warnings);
@@ -469,10 +452,9 @@ static void labels_are_checked(void **state)
 	assert_int_equal(folders_admit(&spec, &err), MESH_E_INVALID);
 }
 
-static void a_task_waits_for_what_a_restore_lacks(void **state)
+static void a_task_waits_for_what_a_restore_lacks(void **)
 {
 	struct world w;
-	(void)state;
 	db_on_n1(&w, 1, lacks);
 	assert_says(where(&w, "db"), "/p/data, which the backup does not have");
 	world_update(&w, "db", no_labels);
@@ -481,10 +463,9 @@ static void a_task_waits_for_what_a_restore_lacks(void **state)
 	world_close(&w);
 }
 
-static void later_tasks_know_which_sources_were_files(void **state)
+static void later_tasks_know_which_sources_were_files(void **)
 {
 	struct world w;
-	(void)state;
 	db_on_n1(&w, 1, data);
 	WORLD_EDIT(&w, STORE_TASK, wanted(&w, "db", 1)->meta.id, struct md_task, t,
 	           strs_add(&t->status.files, "/p/data"));

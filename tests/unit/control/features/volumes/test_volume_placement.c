@@ -87,10 +87,9 @@ static void run_one_writer(struct world *w)
 
 /* ---- tests ---- */
 
-static void a_task_stays_with_its_volume(void **state)
+static void a_task_stays_with_its_volume(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	db_on_n0(&w, rows);
 	world_update(&w, "db", image2);
@@ -120,11 +119,10 @@ static void a_task_stays_with_its_volume(void **state)
 	world_close(&w);
 }
 
-static void it_waits_for_a_lost_node_until_the_user_gives_it_up(void **state)
+static void it_waits_for_a_lost_node_until_the_user_gives_it_up(void **)
 {
 	struct world w;
 	struct findings f = { 0 };
-	(void)state;
 	cluster(&w);
 	db_on_n0(&w, rows);
 	report(&w, "n0", "rows", MB, 1);
@@ -165,10 +163,9 @@ static void it_waits_for_a_lost_node_until_the_user_gives_it_up(void **state)
 	world_close(&w);
 }
 
-static void each_reason_to_wait_is_said(void **state)
+static void each_reason_to_wait_is_said(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	db_on_n0(&w, two_volumes);
 	world_update(&w, "db", only_n2);
@@ -189,10 +186,9 @@ static void each_reason_to_wait_is_said(void **state)
 	world_close(&w);
 }
 
-static void a_machine_that_joins_again_has_its_volumes(void **state)
+static void a_machine_that_joins_again_has_its_volumes(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	db_on_n0(&w, rows);
 	report(&w, "n0", "rows", MB, 1);
@@ -206,10 +202,9 @@ static void a_machine_that_joins_again_has_its_volumes(void **state)
 	world_close(&w);
 }
 
-static void one_writer_whatever_the_order(void **state)
+static void one_writer_whatever_the_order(void **)
 {
 	void (*const specs[])(struct md_service_spec *) = { rows_start_first, on_nfs };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(specs); i++) {
 		struct world w;
 		cluster(&w);
@@ -241,10 +236,9 @@ static void one_writer_whatever_the_order(void **state)
 	}
 }
 
-static void disposable_and_remote_volumes_bind_nobody(void **state)
+static void disposable_and_remote_volumes_bind_nobody(void **)
 {
 	void (*const specs[])(struct md_service_spec *) = { disposable, on_nfs };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(specs); i++) {
 		struct world w;
 		cluster(&w);
@@ -257,11 +251,10 @@ static void disposable_and_remote_volumes_bind_nobody(void **state)
 	}
 }
 
-static void slots_keep_their_volumes(void **state)
+static void slots_keep_their_volumes(void **)
 {
 	struct world w;
 	char was[4][8];
-	(void)state;
 	cluster(&w);
 	world_add_service(&w, "db", 3, by_slot);
 	world_run(&w);
@@ -282,10 +275,9 @@ static void slots_keep_their_volumes(void **state)
 	world_close(&w);
 }
 
-static void replicas_prefer_their_copies(void **state)
+static void replicas_prefer_their_copies(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	world_add_service(&w, "db", 2, rows_start_first);
 	world_run(&w);
@@ -307,10 +299,9 @@ static void replicas_prefer_their_copies(void **state)
 	world_close(&w);
 }
 
-static void scaling_down_keeps_the_first_copy(void **state)
+static void scaling_down_keeps_the_first_copy(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	db_on_n0(&w, rows);
 	scale(&w, "db", 3);
@@ -322,10 +313,9 @@ static void scaling_down_keeps_the_first_copy(void **state)
 	world_close(&w);
 }
 
-static void a_single_replica_goes_back_to_its_copy(void **state)
+static void a_single_replica_goes_back_to_its_copy(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	db_on_n0(&w, rows);
 	scale(&w, "db", 2);
@@ -338,10 +328,9 @@ static void a_single_replica_goes_back_to_its_copy(void **state)
 	world_close(&w);
 }
 
-static void a_pod_stays_with_a_members_volume(void **state)
+static void a_pod_stays_with_a_members_volume(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	world_add_service(&w, "app", 1, in_pod);
 	db_on_n0(&w, rows_in_pod);
@@ -359,10 +348,9 @@ static void a_pod_stays_with_a_members_volume(void **state)
 	world_close(&w);
 }
 
-static void constraints_give_two_services_a_copy_each(void **state)
+static void constraints_give_two_services_a_copy_each(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	db_on_n0(&w, rows);
 	report(&w, "n0", "rows", MB, 1);
@@ -378,10 +366,9 @@ static void constraints_give_two_services_a_copy_each(void **state)
 	world_close(&w);
 }
 
-static void a_node_that_never_made_the_volume_binds_nobody(void **state)
+static void a_node_that_never_made_the_volume_binds_nobody(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	report(&w, "n0", NULL, 0, 0);
 	world_add_service(&w, "db", 1, rows);
@@ -396,9 +383,8 @@ static void a_node_that_never_made_the_volume_binds_nobody(void **state)
 	world_close(&w);
 }
 
-static void failures_free_a_task_only_from_an_empty_copy(void **state)
+static void failures_free_a_task_only_from_an_empty_copy(void **)
 {
-	(void)state;
 	for (int64_t size = 0; size <= MB; size += MB) {
 		struct world w;
 		cluster(&w);
@@ -435,9 +421,8 @@ static void assert_second_look(struct world *w)
 	assert_string_equal(where(w, "db", 0), "n0");
 }
 
-static void data_that_is_reported_after_the_third_failure_binds(void **state)
+static void data_that_is_reported_after_the_third_failure_binds(void **)
 {
-	(void)state;
 	for (int outage = 0; outage < 2; outage++) {
 		struct world w;
 		cluster(&w);
@@ -454,10 +439,9 @@ static void data_that_is_reported_after_the_third_failure_binds(void **state)
 	}
 }
 
-static void another_copy_does_not_spare_the_second_look(void **state)
+static void another_copy_does_not_spare_the_second_look(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	db_on_n0(&w, rows);
 	report(&w, "n0", "rows", 0, 0);
@@ -467,10 +451,9 @@ static void another_copy_does_not_spare_the_second_look(void **state)
 	world_close(&w);
 }
 
-static void another_service_does_not_spare_the_second_look(void **state)
+static void another_service_does_not_spare_the_second_look(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	db_on_n0(&w, rows);
 	world_add_service(&w, "dump", 1, rows);
@@ -483,10 +466,9 @@ static void another_service_does_not_spare_the_second_look(void **state)
 	world_close(&w);
 }
 
-static void scaling_down_binds_the_replica_that_stays(void **state)
+static void scaling_down_binds_the_replica_that_stays(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	world_add_service(&w, "db", 3, rows);
 	world_run(&w);
@@ -498,10 +480,9 @@ static void scaling_down_binds_the_replica_that_stays(void **state)
 	world_close(&w);
 }
 
-static void an_old_copy_is_neither_used_nor_passed_over(void **state)
+static void an_old_copy_is_neither_used_nor_passed_over(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	db_on_n0(&w, rows);
 	report(&w, "n0", "rows", MB, 1);
@@ -521,10 +502,9 @@ static void an_old_copy_is_neither_used_nor_passed_over(void **state)
 	world_close(&w);
 }
 
-static void sizes_cause_few_writes(void **state)
+static void sizes_cause_few_writes(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	report(&w, "n0", "rows", 1000 * MB, 0);
 	size_t before = w.commits;
@@ -547,10 +527,9 @@ static void sizes_cause_few_writes(void **state)
 	world_close(&w);
 }
 
-static void a_volume_of_a_plugin_counts_in_the_step_that_stores_it(void **state)
+static void a_volume_of_a_plugin_counts_in_the_step_that_stores_it(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n2")->meta.id, struct md_node, n, {
 		struct md_plugin *p = LIST_ADD(&n->description.engine.plugins);
@@ -566,10 +545,9 @@ static void a_volume_of_a_plugin_counts_in_the_step_that_stores_it(void **state)
 	world_close(&w);
 }
 
-static void a_name_in_the_fact_is_no_advice(void **state)
+static void a_name_in_the_fact_is_no_advice(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	db_on_n0(&w, rows);
 	report(&w, "n0", "rows", MB, 1);

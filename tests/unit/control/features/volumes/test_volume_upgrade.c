@@ -18,11 +18,10 @@ static void upgrade(struct world *w)
 	world_upgrade(w);
 }
 
-static void an_upgrade_keeps_a_running_task_on_its_copy(void **state)
+static void an_upgrade_keeps_a_running_task_on_its_copy(void **)
 {
 	struct world w;
 	struct findings f = { 0 };
-	(void)state;
 	cluster(&w);
 	db_on_n0(&w, rows);
 	upgrade(&w);
@@ -38,10 +37,9 @@ static void an_upgrade_keeps_a_running_task_on_its_copy(void **state)
 	world_close(&w);
 }
 
-static void an_upgraded_service_without_tasks_finds_its_data(void **state)
+static void an_upgraded_service_without_tasks_finds_its_data(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "db", 0, rows);
 	world_add_service(&w, "late", 0, by_slot);
@@ -66,10 +64,9 @@ static void an_upgraded_service_without_tasks_finds_its_data(void **state)
 	world_close(&w);
 }
 
-static void no_copy_counts_while_an_earlier_release_may_have_a_later_one(void **state)
+static void no_copy_counts_while_an_earlier_release_may_have_a_later_one(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "db", 0, rows);
 	upgrade(&w);
@@ -95,10 +92,9 @@ static void restore_without_n2(struct world *w)
 	report(w, "n1", NULL, 0, 0);
 }
 
-static void a_node_from_before_the_reports_holds_up_no_known_copy(void **state)
+static void a_node_from_before_the_reports_holds_up_no_known_copy(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	db_on_n0(&w, rows);
 	restore_without_n2(&w);
@@ -110,10 +106,9 @@ static void a_node_from_before_the_reports_holds_up_no_known_copy(void **state)
 	world_close(&w);
 }
 
-static void a_lost_manager_from_before_the_reports_may_have_the_data(void **state)
+static void a_lost_manager_from_before_the_reports_may_have_the_data(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	world_add_service(&w, "db", 0, rows);
 	restore_without_n2(&w);
@@ -129,10 +124,9 @@ static void a_lost_manager_from_before_the_reports_may_have_the_data(void **stat
 }
 
 /* n1 has what a move left. n2 had other files when a move to it was refused. */
-static void copies_of_level_8_get_their_generations(void **state)
+static void copies_of_level_8_get_their_generations(void **)
 {
 	struct world w;
-	(void)state;
 	cluster(&w);
 	db_on_n0(&w, rows);
 	for (char name[] = "n0"; name[1] < '3'; name[1]++)

@@ -69,10 +69,9 @@ static int teardown(void **state)
 	return 0;
 }
 
-static void on_done(void *arg, int code, const struct image *image, const struct mesh_err *err)
+static void on_done(void *arg, int code, const struct image *, const struct mesh_err *err)
 {
 	struct fixture *f = arg;
-	(void)image;
 	f->done = true;
 	f->code = code;
 	f->err = err ? *err : (struct mesh_err){ 0 };
@@ -227,10 +226,8 @@ static void a_daemon_that_stops_does_not_wait(void **state)
 	assert_int_equal(f->code, MESH_E_CLOSED);
 }
 
-static void on_code(void *arg, int code, const struct image *image, const struct mesh_err *err)
+static void on_code(void *arg, int code, const struct image *, const struct mesh_err *)
 {
-	(void)image;
-	(void)err;
 	*(int *)arg = code ? code : 1;
 }
 

@@ -181,9 +181,8 @@ static void touch_service(struct world *w, size_t i, size_t total)
 	}
 }
 
-static void test_twin(void **state)
+static void test_twin(void **)
 {
-	(void)state;
 	for (uint64_t seed = 1; seed <= 100; seed++) {
 		struct mesh_rng r;
 		struct world w = { 0 };
@@ -217,12 +216,11 @@ static void test_twin(void **state)
 
 /* ---- rules ---- */
 
-static void test_freed_address_rests(void **state)
+static void test_freed_address_rests(void **)
 {
 	struct alloc *a = fresh();
 	struct md_network *n = new_network("n1", "net", "10.9.0.0/24");
 	char id[16];
-	(void)state;
 	must(alloc_network(a, n, err));
 	struct md_task *t = new_task("first", "net");
 	must(alloc_task(a, t, err));
@@ -249,13 +247,12 @@ static void test_freed_address_rests(void **state)
 }
 
 /* A new leader knows only the store. It continues after the newest address, whether or not its task has ended. */
-static void test_new_leader_goes_on(void **state)
+static void test_new_leader_goes_on(void **)
 {
 	struct alloc *a = fresh();
 	struct md_network *n = new_network("n1", "net", "10.9.0.0/24");
 	struct md_task *t[10];
 	char id[16];
-	(void)state;
 	must(alloc_network(a, n, err));
 	for (int i = 0; i < 10; i++) {
 		snprintf(id, sizeof(id), "t%d", i);
@@ -290,7 +287,7 @@ static const char *pick(struct alloc *a, const char *id, bool ingress, struct md
 }
 
 /* New networks do not overlap with a machine's addresses and routes; a wide route leaves room for networks. */
-static void test_subnets_beside_a_machine(void **state)
+static void test_subnets_beside_a_machine(void **)
 {
 	static const struct {
 		const char *pool, *addr, *route, *ingress, *net; /* addr, route: the machine's */
@@ -305,7 +302,6 @@ static void test_subnets_beside_a_machine(void **state)
 		{ "10.20.0.0/16", "10.20.255.1/24", NULL, "10.20.224.0/20", "10.20.16.0/26", 26 },
 		{ "192.168.7.0/24", "10.0.0.1/24", NULL, "192.168.7.240/28", "192.168.7.16/28", 28 },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct alloc *a = alloc_new();
 		struct md_cluster c = { .subnet_size = cases[i].size };
@@ -328,12 +324,11 @@ static void test_subnets_beside_a_machine(void **state)
 	}
 }
 
-static void test_ipv6_subnets(void **state)
+static void test_ipv6_subnets(void **)
 {
 	struct alloc *a = fresh();
 	struct md_network *n = new_network("n1", "n1", NULL), *x = new_network("x", "x", "fd00:7::/64");
 	struct md_task t = { 0 };
-	(void)state;
 	/* One of fd00::/8 is chosen, and a task's address follows from its IPv4 address. */
 	n->spec.ipv6_enabled = x->spec.ipv6_enabled = true;
 	must(alloc_network(a, n, err));
@@ -386,13 +381,12 @@ static void test_ipv6_subnets(void **state)
 	alloc_free(a);
 }
 
-static void test_without_ipv4(void **state)
+static void test_without_ipv4(void **)
 {
 	struct alloc *a = fresh();
 	struct md_network *n = new_network("n", "n", "fd00:7::/64");
 	struct md_service s = { 0 };
 	struct md_task t = { 0 };
-	(void)state;
 	n->spec.ipv6_enabled = n->spec.ipv4_disabled = true;
 	must(alloc_check_network(a, &n->spec, err));
 	must(alloc_network(a, n, err));
@@ -441,7 +435,7 @@ static void test_without_ipv4(void **state)
 	alloc_free(b);
 }
 
-static void test_subnets(void **state)
+static void test_subnets(void **)
 {
 	struct alloc *a = fresh();
 	struct md_node node = { 0 };
@@ -449,7 +443,6 @@ static void test_subnets(void **state)
 	struct md_network *n[5];
 	static const char *const want[] = { "10.255.240.0/20", "10.0.16.0/24", "10.0.17.0/24", "10.0.20.0/24",
 		                            "10.0.21.0/24" };
-	(void)state;
 	mesh_id_set(node.meta.id, "node1");
 	node.description.hostname = xstrdup("host1");
 	strs_add(&node.description.host_addrs, "10.0.18.5/23");
@@ -495,13 +488,12 @@ static void test_subnets(void **state)
 	alloc_free(a);
 }
 
-static void test_pool_runs_out(void **state)
+static void test_pool_runs_out(void **)
 {
 	struct alloc *a = alloc_new();
 	struct md_cluster c = { .subnet_size = 28 };
 	struct md_network *n[3];
 	char id[16];
-	(void)state;
 	strs_add(&c.default_addr_pool, "10.5.0.0/27");
 	alloc_cluster_put(a, &c);
 	strs_clear(&c.default_addr_pool);
@@ -522,11 +514,10 @@ static void test_pool_runs_out(void **state)
 	alloc_free(a);
 }
 
-static void test_ip_range_and_gateway(void **state)
+static void test_ip_range_and_gateway(void **)
 {
 	struct alloc *a = fresh();
 	struct md_network *n = new_network("n1", "net", "10.9.0.0/24");
-	(void)state;
 	n->spec.ipam->configs.v[0].ip_range = xstrdup("10.9.0.8/30");
 	n->spec.ipam->configs.v[0].gateway = xstrdup("10.9.0.9");
 	must(alloc_network(a, n, err));
@@ -550,12 +541,11 @@ static void test_ip_range_and_gateway(void **state)
 	alloc_free(a);
 }
 
-static void test_ports(void **state)
+static void test_ports(void **)
 {
 	struct alloc *a = fresh();
 	struct md_network *ingress = new_network("ing", "ingress", NULL);
 	struct md_node node = { 0 };
-	(void)state;
 	mesh_id_set(node.meta.id, "node1");
 	struct md_host_port *hp = LIST_ADD(&node.description.host_ports);
 	hp->port = 30001;
@@ -607,12 +597,11 @@ static void test_ports(void **state)
 	alloc_free(a);
 }
 
-static void test_cidr(void **state)
+static void test_cidr(void **)
 {
 	struct cidr c, d;
 	char text[CIDR_TEXT_MAX];
 	uint32_t addr;
-	(void)state;
 	assert_int_equal(cidr_parse("10.0.1.77/24", &c), 0);
 	assert_string_equal(cidr_format(c, text), "10.0.1.0/24");
 	assert_int_equal(cidr_size(c), 256);
@@ -634,9 +623,8 @@ static void test_cidr(void **state)
 }
 
 /* The VNI alone says that a network is encrypted. Without that bit it is still unique. */
-static void test_encrypted_networks(void **state)
+static void test_encrypted_networks(void **)
 {
-	(void)state;
 	struct alloc *a = alloc_new();
 	static const struct {
 		const char *option;
@@ -667,9 +655,8 @@ static void test_encrypted_networks(void **state)
 }
 
 /* docker network connect --ip */
-static void test_asked_address(void **state)
+static void test_asked_address(void **)
 {
-	(void)state;
 	struct alloc *a = fresh();
 	struct md_network *n = new_network("net", "blue", "10.9.0.0/24");
 	must(alloc_network(a, n, err));
@@ -692,9 +679,8 @@ static void test_asked_address(void **state)
 }
 
 /* A task that still stops keeps its address. A new leader (round 1) has never seen the network that was removed. */
-static void test_network_made_again(void **state)
+static void test_network_made_again(void **)
 {
-	(void)state;
 	for (int round = 0; round < 2; round++) {
 		struct alloc *a = fresh();
 		struct md_network *old = new_network("old", "blue", "10.9.0.0/29");

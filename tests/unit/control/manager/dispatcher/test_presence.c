@@ -118,9 +118,8 @@ static void lead(struct cluster *c)
 
 static struct cluster the;
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	disp_free(the.d);
 	world_close(&the.w);
 	return 0;
@@ -220,10 +219,9 @@ static void remove_node(struct cluster *c, int k)
 
 /* ---- three periods ---- */
 
-static void tasks_are_replaced_after_three_periods(void **state)
+static void tasks_are_replaced_after_three_periods(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	start(c, "web", 2, publish);
 	c->link[1] = CUT;
 	run(c, 2 * SEC);
@@ -239,10 +237,9 @@ static void tasks_are_replaced_after_three_periods(void **state)
 }
 
 /* The node's own proxy and tables still send clients to them. */
-static void replaced_tasks_get_replies_while_their_machine_answers(void **state)
+static void replaced_tasks_get_replies_while_their_machine_answers(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	start(c, "web", 2, publish);
 	c->link[1] = NO_LEADER;
 	assert_replaced_after(c, "web", 15 * SEC);
@@ -256,10 +253,9 @@ static void replaced_tasks_get_replies_while_their_machine_answers(void **state)
 	assert_false(c->probed[1]);
 }
 
-static void a_node_that_returns_in_time_finds_nothing_changed(void **state)
+static void a_node_that_returns_in_time_finds_nothing_changed(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	start(c, "web", 2, publish);
 	start(c, "db", 1, writes);
 	uint64_t rev = task_of(&c->w, "db", 0)->meta.rev;
@@ -276,10 +272,9 @@ static void a_node_that_returns_in_time_finds_nothing_changed(void **state)
 	assert_false(c->probed[1]);
 }
 
-static void a_machine_that_answers_again_has_time_to_connect(void **state)
+static void a_machine_that_answers_again_has_time_to_connect(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	start(c, "web", 2, NULL);
 	c->link[1] = CUT;
 	run(c, 14 * SEC);
@@ -287,10 +282,9 @@ static void a_machine_that_answers_again_has_time_to_connect(void **state)
 	assert_replaced_after(c, "web", 10 * SEC);
 }
 
-static void an_update_waits_for_the_silent_task_only(void **state)
+static void an_update_waits_for_the_silent_task_only(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	start(c, "web", 2, NULL);
 	label(c, "web", MD_LABEL_REPLACE_AFTER, "5m");
 	c->link[1] = CUT;
@@ -304,10 +298,9 @@ static void an_update_waits_for_the_silent_task_only(void **state)
 	assert_int_equal(update_state(&c->w, "web"), MD_UPDATE_COMPLETED);
 }
 
-static void a_description_that_comes_during_a_step_is_stored(void **state)
+static void a_description_that_comes_during_a_step_is_stored(void **)
 {
 	struct cluster *c = cluster(2);
-	(void)state;
 	run(c, TICK);
 	struct store_tx *tx = store_tx_new(c->w.s, c->w.now);
 	(void)disp_step(c->d, tx, leader_now(c));
@@ -321,9 +314,8 @@ static void a_description_that_comes_during_a_step_is_stored(void **state)
 	assert_true(world_node(&c->w, "n1")->description.leaving);
 }
 
-static void managers_that_have_booted_note_whom_they_have_not_heard(void **state)
+static void managers_that_have_booted_note_whom_they_have_not_heard(void **)
 {
-	(void)state;
 	for (int booted = 0; booted < 2; booted++) {
 		struct cluster *c = cluster(3);
 		WORLD_EDIT(&c->w, STORE_CLUSTER, store_cluster(c->w.s)->meta.id, struct md_cluster, x,
@@ -352,10 +344,9 @@ static void managers_that_have_booted_note_whom_they_have_not_heard(void **state
 
 /* ---- sooner ---- */
 
-static void the_last_task_without_data_is_replaced_sooner(void **state)
+static void the_last_task_without_data_is_replaced_sooner(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	start(c, "web", 1, reads);
 	start(c, "db", 1, writes);
 	c->link[1] = CUT;
@@ -364,10 +355,9 @@ static void the_last_task_without_data_is_replaced_sooner(void **state)
 	assert_replaced_after(c, "db", 7 * SEC);
 }
 
-static void a_task_that_others_reach_keeps_its_traffic_and_its_time(void **state)
+static void a_task_that_others_reach_keeps_its_traffic_and_its_time(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	start(c, "web", 1, publish);
 	c->link[1] = NO_LEADER;
 	run(c, 5 * SEC);
@@ -375,20 +365,18 @@ static void a_task_that_others_reach_keeps_its_traffic_and_its_time(void **state
 	assert_replaced_after(c, "web", 10 * SEC);
 }
 
-static void the_word_of_one_node_among_several_is_not_enough(void **state)
+static void the_word_of_one_node_among_several_is_not_enough(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	start(c, "web", 1, NULL);
 	c->mute[2] = true;
 	c->link[1] = CUT;
 	assert_replaced_after(c, "web", 15 * SEC);
 }
 
-static void a_stopped_daemon_has_three_periods_unless_its_machine_is_gone(void **state)
+static void a_stopped_daemon_has_three_periods_unless_its_machine_is_gone(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	start(c, "web", 1, NULL);
 	disp_disconnect(c->d, c->id[1].s, true, leader_now(c));
 	c->link[1] = NO_LEADER;
@@ -409,10 +397,9 @@ static void writes_in_pod(struct md_service_spec *s)
 	writes(s);
 }
 
-static void a_pod_waits_as_long_as_its_most_patient_service(void **state)
+static void a_pod_waits_as_long_as_its_most_patient_service(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	start(c, "proxy", 1, in_pod);
 	start(c, "db", 1, writes_in_pod);
 	label(c, "db", MD_LABEL_REPLACE_AFTER, "40s");
@@ -425,10 +412,9 @@ static void a_pod_waits_as_long_as_its_most_patient_service(void **state)
 
 /* ---- the label ---- */
 
-static void the_label_sets_the_time(void **state)
+static void the_label_sets_the_time(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	start(c, "soon", 2, writes);
 	start(c, "late", 1, NULL);
 	label(c, "soon", MD_LABEL_REPLACE_AFTER, "6s");
@@ -443,10 +429,9 @@ static void the_label_sets_the_time(void **state)
 	assert_replaced_after(c, "late", 53 * SEC);
 }
 
-static void never_lasts_until_the_node_is_drained(void **state)
+static void never_lasts_until_the_node_is_drained(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	start(c, "web", 1, publish);
 	label(c, "web", MD_LABEL_REPLACE_AFTER, "never");
 	c->link[1] = NO_LEADER;
@@ -467,10 +452,9 @@ static void never_lasts_until_the_node_is_drained(void **state)
 	assert_running(&c->w, "web", NULL, 1);
 }
 
-static void a_node_that_leaves_is_not_waited_for(void **state)
+static void a_node_that_leaves_is_not_waited_for(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	start(c, "web", 1, NULL);
 	label(c, "web", MD_LABEL_REPLACE_AFTER, "never");
 	disp_leave(c->d, c->id[1].s, leader_now(c));
@@ -484,10 +468,9 @@ static void is_global(struct md_service_spec *s)
 	s->mode.global = XNEW(struct md_empty);
 }
 
-static void a_global_task_is_kept_by_the_label(void **state)
+static void a_global_task_is_kept_by_the_label(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	start(c, "kept", 0, is_global);
 	start(c, "plain", 0, is_global);
 	label(c, "kept", MD_LABEL_REPLACE_AFTER, "never");
@@ -502,10 +485,9 @@ static void a_global_task_is_kept_by_the_label(void **state)
 
 /* ---- the leader suspects itself ---- */
 
-static void a_leader_that_loses_most_nodes_waits_a_minute(void **state)
+static void a_leader_that_loses_most_nodes_waits_a_minute(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	start(c, "web", 2, NULL);
 	start(c, "soon", 1, NULL);
 	label(c, "soon", MD_LABEL_REPLACE_AFTER, "2s");
@@ -519,10 +501,9 @@ static void a_leader_that_loses_most_nodes_waits_a_minute(void **state)
 }
 
 /* The last heartbeats before a cut lie up to half a second apart. */
-static void the_first_node_to_be_missed_waits_for_the_others(void **state)
+static void the_first_node_to_be_missed_waits_for_the_others(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	start(c, "soon", 1, NULL);
 	label(c, "soon", MD_LABEL_REPLACE_AFTER, "1s");
 	c->link[1] = CUT;
@@ -532,10 +513,9 @@ static void the_first_node_to_be_missed_waits_for_the_others(void **state)
 	assert_int_equal(tasks(c, "soon"), 1);
 }
 
-static void a_late_heartbeat_of_another_node_only_delays_a_replacement(void **state)
+static void a_late_heartbeat_of_another_node_only_delays_a_replacement(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	start(c, "soon", 1, NULL);
 	label(c, "soon", MD_LABEL_REPLACE_AFTER, "1s");
 	c->link[1] = CUT;
@@ -546,10 +526,9 @@ static void a_late_heartbeat_of_another_node_only_delays_a_replacement(void **st
 	assert_replaced_after(c, "soon", TICK);
 }
 
-static void the_last_nodes_have_time_to_follow_the_first(void **state)
+static void the_last_nodes_have_time_to_follow_the_first(void **)
 {
 	struct cluster *c = cluster(5);
-	(void)state;
 	start(c, "web", 4, NULL);
 	for (int k = 1; k < 5; k++)
 		c->link[k] = CUT;
@@ -563,10 +542,9 @@ static void the_last_nodes_have_time_to_follow_the_first(void **state)
 	assert_int_equal(tasks(c, "web"), 5);
 }
 
-static void half_of_the_nodes_are_not_most(void **state)
+static void half_of_the_nodes_are_not_most(void **)
 {
 	struct cluster *c = cluster(2);
-	(void)state;
 	start(c, "web", 1, NULL);
 	c->link[1] = CUT;
 	assert_replaced_after(c, "web", 7 * SEC);
@@ -574,10 +552,9 @@ static void half_of_the_nodes_are_not_most(void **state)
 
 /* ---- the restart policy ---- */
 
-static void a_task_without_restarts_goes_on_when_its_node_is_back(void **state)
+static void a_task_without_restarts_goes_on_when_its_node_is_back(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	start(c, "job", 1, job_once);
 	start(c, "web", 1, once);
 	c->link[1] = CUT;
@@ -590,10 +567,9 @@ static void a_task_without_restarts_goes_on_when_its_node_is_back(void **state)
 	assert_int_equal(on_node(&c->w, "n1"), 2);
 }
 
-static void nor_is_it_repeated_when_its_node_is_removed(void **state)
+static void nor_is_it_repeated_when_its_node_is_removed(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	start(c, "job", 1, job_once);
 	start(c, "web", 1, once);
 	c->link[1] = CUT;
@@ -610,10 +586,9 @@ static void nor_is_it_repeated_when_its_node_is_removed(void **state)
 	assert_running(&c->w, "web", "bb:2", 1);
 }
 
-static void a_job_without_restarts_is_stopped_by_a_drain_or_its_label(void **state)
+static void a_job_without_restarts_is_stopped_by_a_drain_or_its_label(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	start(c, "labelled", 1, job_once);
 	start(c, "drained", 1, job_once);
 	label(c, "labelled", MD_LABEL_REPLACE_AFTER, "30s");
@@ -633,10 +608,9 @@ static void global_job_once(struct md_service_spec *s)
 	once(s);
 }
 
-static void a_global_job_does_not_run_again_on_a_node_that_returns(void **state)
+static void a_global_job_does_not_run_again_on_a_node_that_returns(void **)
 {
 	struct cluster *c = cluster(3);
-	(void)state;
 	world_add_service(&c->w, "job", 0, global_job_once);
 	run(c, SEC);
 	c->link[1] = CUT;
@@ -675,19 +649,17 @@ static struct cluster *late_success(void)
 	return c;
 }
 
-static void a_late_success_counts_when_its_successor_is_lost(void **state)
+static void a_late_success_counts_when_its_successor_is_lost(void **)
 {
 	struct cluster *c = late_success();
-	(void)state;
 	c->link[2] = CUT;
 	run(c, 60 * SEC);
 	assert_int_equal(tasks(c, "job"), 2);
 }
 
-static void a_late_success_counts_when_its_successor_fails_also_without_a_history(void **state)
+static void a_late_success_counts_when_its_successor_fails_also_without_a_history(void **)
 {
 	struct cluster *c = late_success();
-	(void)state;
 	WORLD_EDIT(&c->w, STORE_CLUSTER, store_cluster(c->w.s)->meta.id, struct md_cluster, e,
 	           e->spec.orchestration.task_history = ((struct opt_i64){ true, 0 }));
 	WORLD_EDIT(&c->w, STORE_TASK, task_on(c, 2)->meta.id, struct md_task, t, t->status.state = MD_TASK_FAILED);
@@ -704,10 +676,9 @@ static void one_attempt(struct md_service_spec *s)
 	s->task.restart->max_attempts = (struct opt_u64){ true, 1 };
 }
 
-static void a_replacement_is_an_attempt(void **state)
+static void a_replacement_is_an_attempt(void **)
 {
 	struct cluster *c = cluster(5);
-	(void)state;
 	start(c, "web", 1, one_attempt);
 	c->link[1] = CUT;
 	run(c, 20 * SEC);
@@ -717,10 +688,9 @@ static void a_replacement_is_an_attempt(void **state)
 	assert_int_equal(tasks(c, "web"), 2);
 }
 
-static void the_message_of_a_silent_node_follows_the_doubt(void **state)
+static void the_message_of_a_silent_node_follows_the_doubt(void **)
 {
 	struct cluster *c = cluster(5);
-	(void)state;
 	for (int k = 1; k < 5; k++)
 		c->link[k] = CUT;
 	run(c, 40 * SEC);

@@ -96,10 +96,9 @@ static struct md_task *add_task(struct store_tx *tx, int n, int node, const char
 }
 
 /* Task 1 is ready. Task 3 is its sidecar, and has no check. */
-static int setup(void **state)
+static int setup(void **)
 {
 	struct disp_config config = disp_config_of(5 * NS_PER_SEC);
-	(void)state;
 	store = store_new();
 	now = NS_PER_SEC;
 
@@ -125,25 +124,22 @@ static int setup(void **state)
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	disp_free(disp);
 	store_free(store);
 	return 0;
 }
 
-static void a_pod_is_ready_as_one(void **state)
+static void a_pod_is_ready_as_one(void **)
 {
-	(void)state;
 	assert_int_equal(seen[3].state, DP_SERVING);
 	report(1, FAILS);
 	assert_true(seen[3].unready);
 }
 
-static void an_old_verdict_yields_to_a_current_one(void **state)
+static void an_old_verdict_yields_to_a_current_one(void **)
 {
-	(void)state;
 	disp_disconnect(disp, nodes[1], true, now);
 	node_1_is_silent(3);
 	assert_int_equal(seen[1].state, DP_SERVING);
@@ -156,9 +152,8 @@ static void an_old_verdict_yields_to_a_current_one(void **state)
 	assert_int_equal(seen[1].state, DP_SERVING);
 }
 
-static void a_node_that_was_cut_off_must_report_again(void **state)
+static void a_node_that_was_cut_off_must_report_again(void **)
 {
-	(void)state;
 	node_1_is_silent(8);
 	connect_node(1);
 	disp_beat(disp, nodes[1], now);
@@ -169,9 +164,8 @@ static void a_node_that_was_cut_off_must_report_again(void **state)
 	assert_int_equal(seen[1].state, DP_SERVING);
 }
 
-static void a_connection_that_outlasts_the_silence_needs_no_report(void **state)
+static void a_connection_that_outlasts_the_silence_needs_no_report(void **)
 {
-	(void)state;
 	report(2, PASSES);
 	node_1_is_silent(2);
 	assert_true(seen[1].unready);

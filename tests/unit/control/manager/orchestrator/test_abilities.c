@@ -93,23 +93,20 @@ static void assert_leaves_with(enum driver is, const char *why)
 	world_close(&w);
 }
 
-static void encrypted_tasks_leave_a_node_without_wireguard(void **state)
+static void encrypted_tasks_leave_a_node_without_wireguard(void **)
 {
-	(void)state;
 	open_with("encrypted", "");
 	assert_leaves_with(NO_WIREGUARD, "no encryption of networks");
 }
 
-static void tasks_of_a_closed_network_leave_the_nft_driver(void **state)
+static void tasks_of_a_closed_network_leave_the_nft_driver(void **)
 {
-	(void)state;
 	open_with("mesh.default", "deny");
 	assert_leaves_with(NFT, "not enforced");
 }
 
-static void a_rule_that_came_later_counts(void **state)
+static void a_rule_that_came_later_counts(void **)
 {
-	(void)state;
 	open_with(NULL, NULL);
 	world_add_service(&w, "db", 2, on_network);
 	world_run(&w);
@@ -133,10 +130,9 @@ static int check_rule(const char *rule, struct mesh_err *err)
 	return rc;
 }
 
-static void a_rule_is_refused_for_a_task_on_the_nft_driver(void **state)
+static void a_rule_is_refused_for_a_task_on_the_nft_driver(void **)
 {
 	struct mesh_err err = { 0 };
-	(void)state;
 	open_with(NULL, NULL);
 	world_add_service(&w, "web", 2, on_network);
 	world_run(&w);

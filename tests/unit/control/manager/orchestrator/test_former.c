@@ -56,10 +56,9 @@ static int start_one(struct world *w, uint64_t n)
 	return last_byte(task_of(w, "web", n - 1));
 }
 
-static void test_an_address_is_kept_for_a_minute_also_by_the_next_leader(void **state)
+static void test_an_address_is_kept_for_a_minute_also_by_the_next_leader(void **)
 {
 	struct world w;
-	(void)state;
 	open_with_web(&w, 2);
 	int left = stop_one(&w, 1);
 	assert_null(task_of(&w, "web", 1));
@@ -72,10 +71,9 @@ static void test_an_address_is_kept_for_a_minute_also_by_the_next_leader(void **
 	world_close(&w);
 }
 
-static void test_a_full_network_gives_the_oldest_out_again(void **state)
+static void test_a_full_network_gives_the_oldest_out_again(void **)
 {
 	struct world w;
-	(void)state;
 	open_with_web(&w, 4);
 	int first = stop_one(&w, 3);
 	world_run_for(&w, 2 * NS_PER_SEC);
@@ -85,10 +83,9 @@ static void test_a_full_network_gives_the_oldest_out_again(void **state)
 	world_close(&w);
 }
 
-static void test_a_clock_that_is_set_back_keeps_none_for_long(void **state)
+static void test_a_clock_that_is_set_back_keeps_none_for_long(void **)
 {
 	struct world w;
-	(void)state;
 	open_with_web(&w, 2);
 	stop_one(&w, 1);
 	assert_int_equal(store_count(w.s, STORE_FORMER), 1);
@@ -118,10 +115,9 @@ static void other_command(struct md_service_spec *s)
 	strs_add(&s->task.container->args, "sleep");
 }
 
-static void test_a_task_awaits_the_ports_of_the_last_one(void **state)
+static void test_a_task_awaits_the_ports_of_the_last_one(void **)
 {
 	struct world w;
-	(void)state;
 	open_with_web(&w, 1);
 	assert_int_equal(newest(&w, "web")->awaited_s, 0);
 	listens(&w, newest(&w, "web"), 80);

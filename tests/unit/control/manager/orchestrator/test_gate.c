@@ -69,10 +69,9 @@ static void assert_waits(const struct md_task *t, const char *want)
 
 /* ---- health checks ---- */
 
-static void a_member_that_fails_its_check_goes_first(void **state)
+static void a_member_that_fails_its_check_goes_first(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 3, stateful);
 
 	set_check(&w, 3, MD_CHECK_FAILED);
@@ -81,10 +80,9 @@ static void a_member_that_fails_its_check_goes_first(void **state)
 	world_close(&w);
 }
 
-static void a_prepared_successor_makes_room_for_a_member_that_begins_to_fail(void **state)
+static void a_prepared_successor_makes_room_for_a_member_that_begins_to_fail(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 3, stateful);
 
 	world_update(&w, "s", image2);
@@ -102,10 +100,9 @@ static void begin_with_primary(struct world *w, uint64_t slot)
 	warm_up(w);
 }
 
-static void a_primary_that_has_failed_one_check_still_goes_last(void **state)
+static void a_primary_that_has_failed_one_check_still_goes_last(void **)
 {
 	struct world w;
-	(void)state;
 	begin_with_primary(&w, 1);
 
 	set_check(&w, 1, MD_CHECK_FAILED);
@@ -118,10 +115,9 @@ static void a_primary_that_has_failed_one_check_still_goes_last(void **state)
 	world_close(&w);
 }
 
-static void a_primary_that_keeps_failing_is_replaced(void **state)
+static void a_primary_that_keeps_failing_is_replaced(void **)
 {
 	struct world w;
-	(void)state;
 	begin_with_primary(&w, 2);
 
 	set_check(&w, 2, MD_CHECK_FAILED);
@@ -135,10 +131,9 @@ static void a_primary_that_keeps_failing_is_replaced(void **state)
 	world_close(&w);
 }
 
-static void members_that_all_fail_stop_in_turn(void **state)
+static void members_that_all_fail_stop_in_turn(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 3, stateful);
 
 	for (uint64_t slot = 1; slot <= 3; slot++)
@@ -148,10 +143,9 @@ static void members_that_all_fail_stop_in_turn(void **state)
 	world_close(&w);
 }
 
-static void a_drain_and_a_restart_wait_for_a_failing_member(void **state)
+static void a_drain_and_a_restart_wait_for_a_failing_member(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 3, stateful);
 	set_check(&w, 3, MD_CHECK_FAILED);
 
@@ -175,10 +169,9 @@ static void a_drain_and_a_restart_wait_for_a_failing_member(void **state)
 
 /* ---- scaling in ---- */
 
-static void members_are_scaled_to_0_in_turn_also_with_a_broken_one(void **state)
+static void members_are_scaled_to_0_in_turn_also_with_a_broken_one(void **)
 {
 	struct world w;
-	(void)state;
 	open_cluster(&w, 1, 3);
 	program.sick_slot = 2;
 	world_add_service(&w, "s", 4, stateful);
@@ -190,10 +183,9 @@ static void members_are_scaled_to_0_in_turn_also_with_a_broken_one(void **state)
 	world_close(&w);
 }
 
-static void the_primary_is_scaled_away_last(void **state)
+static void the_primary_is_scaled_away_last(void **)
 {
 	struct world w;
-	(void)state;
 	begin_with_primary(&w, 3);
 
 	set_scale(&w, "s", 0);
@@ -201,10 +193,9 @@ static void the_primary_is_scaled_away_last(void **state)
 	world_close(&w);
 }
 
-static void a_deploy_that_scales_and_changes_stops_one_at_a_time(void **state)
+static void a_deploy_that_scales_and_changes_stops_one_at_a_time(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 5, stateful);
 
 	set_scale(&w, "s", 3);
@@ -214,10 +205,9 @@ static void a_deploy_that_scales_and_changes_stops_one_at_a_time(void **state)
 	world_close(&w);
 }
 
-static void scaling_in_waits_for_a_broken_member_until_that_is_skipped(void **state)
+static void scaling_in_waits_for_a_broken_member_until_that_is_skipped(void **)
 {
 	struct world w;
-	(void)state;
 	open_cluster(&w, 1, 3);
 	program.sick_slot = 1;
 	world_add_service(&w, "s", 3, stateful);
@@ -239,11 +229,10 @@ static void scaling_in_waits_for_a_broken_member_until_that_is_skipped(void **st
 	world_close(&w);
 }
 
-static void skipped_slots_are_a_list_of_numbers(void **state)
+static void skipped_slots_are_a_list_of_numbers(void **)
 {
 	static const char *const wrong[] = { "", "0", "1,", ",1", "1;2", "-1", " 1", "one", "99999999999999999999999" };
 	SCH_LOCAL(md_service, svc);
-	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(wrong); i++)
 		assert_int_equal(md_skip_validate(wrong[i], NULL), MESH_E_INVALID);
@@ -269,10 +258,9 @@ static void force(struct md_service_spec *s)
 	s->task.force_update++;
 }
 
-static void a_label_names_a_group(void **state)
+static void a_label_names_a_group(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 2, image_of_its_own);
 	world_add_service(&w, "arbiter", 1, image_of_its_own);
 	warm_up(&w);
@@ -291,10 +279,9 @@ static void a_label_names_a_group(void **state)
 	world_close(&w);
 }
 
-static void a_first_deploy_awaits_a_ready_task(void **state)
+static void a_first_deploy_awaits_a_ready_task(void **)
 {
 	struct world w;
-	(void)state;
 	open_cluster(&w, 1, 3);
 	world_add_service(&w, "s", 2, checked);
 
@@ -308,10 +295,9 @@ static void a_first_deploy_awaits_a_ready_task(void **state)
 
 /* ---- services without members ---- */
 
-static void a_drain_takes_replicas_with_a_check_in_turn(void **state)
+static void a_drain_takes_replicas_with_a_check_in_turn(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 3, checked);
 
 	EDIT_NODE(&w, "n0", n->spec.availability = MD_AVAIL_DRAIN);
@@ -322,10 +308,9 @@ static void a_drain_takes_replicas_with_a_check_in_turn(void **state)
 	world_close(&w);
 }
 
-static void a_drain_does_not_wait_for_ever_for_a_standby(void **state)
+static void a_drain_does_not_wait_for_ever_for_a_standby(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 3, checked);
 	program.elects = true;
 	warm_up(&w);
@@ -353,10 +338,8 @@ static bool has_whole_pod(const struct world *w)
 	return false;
 }
 
-static void the_updates_of_a_pod_leave_one_whole(void **state)
+static void the_updates_of_a_pod_leave_one_whole(void **)
 {
-	(void)state;
-
 	for (int later = 0; later < 12; later++) {
 		struct world w;
 		begin(&w, 2, in_pod);

@@ -59,11 +59,10 @@ static void assert_history(const struct world *w, const char *expected)
 	md_history_fini(&h);
 }
 
-static void every_change_is_kept_and_can_be_returned_to(void **state)
+static void every_change_is_kept_and_can_be_returned_to(void **)
 {
 	struct mesh_err err = { 0 };
 	struct world w;
-	(void)state;
 	open_with_web(&w);
 	assert_history(&w, "1=bb:1 ");
 	UPDATE(&w, image2(s));
@@ -83,10 +82,9 @@ static void every_change_is_kept_and_can_be_returned_to(void **state)
 	world_close(&w);
 }
 
-static void a_return_over_a_forced_update_replaces_no_task(void **state)
+static void a_return_over_a_forced_update_replaces_no_task(void **)
 {
 	struct world w;
-	(void)state;
 	open_with_web(&w);
 	UPDATE(&w, s->mode.replicated->replicas.v = 2);
 	UPDATE(&w, s->task.force_update++);
@@ -97,10 +95,9 @@ static void a_return_over_a_forced_update_replaces_no_task(void **state)
 	world_close(&w);
 }
 
-static void scaling_pushes_no_other_change_out(void **state)
+static void scaling_pushes_no_other_change_out(void **)
 {
 	struct world w;
-	(void)state;
 	open_with_web(&w);
 	UPDATE(&w, image2(s));
 	UPDATE(&w, image3(s));
@@ -112,11 +109,10 @@ static void scaling_pushes_no_other_change_out(void **state)
 	world_close(&w);
 }
 
-static void the_history_is_bounded(void **state)
+static void the_history_is_bounded(void **)
 {
 	CLEAN_FREE char *large = memset(xcalloc(MD_HISTORY_BYTES / 3 + 1, 1), 'x', MD_HISTORY_BYTES / 3);
 	struct world w;
-	(void)state;
 	open_with_web(&w);
 	for (uint64_t i = 0; i < 11; i++)
 		UPDATE(&w, s->mode.replicated->replicas.v = i % 2);
@@ -137,10 +133,9 @@ static void forget_history(struct md_service *s)
 	s->spec_since = 0;
 }
 
-static void a_service_without_a_history_gets_one(void **state)
+static void a_service_without_a_history_gets_one(void **)
 {
 	struct world w;
-	(void)state;
 	open_with_web(&w);
 	UPDATE(&w, image3(s));
 	UPDATE(&w, image2(s));

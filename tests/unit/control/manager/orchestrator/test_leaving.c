@@ -42,10 +42,9 @@ static void successor_is(struct world *w, const char *service, int state, int tr
 	world_settle(w);
 }
 
-static void the_successor_serves_first(void **state)
+static void the_successor_serves_first(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, publish, NULL);
 	assert_int_equal(task_of(&w, "a", 1)->desired_state, MD_TASK_RUNNING);
 	successor_is(&w, "a", MD_TASK_RUNNING, MD_TRAFFIC_STARTING);
@@ -91,7 +90,7 @@ static void job(struct md_service_spec *s)
 	s->mode.replicated_job = XNEW(struct md_replicated_job);
 }
 
-static void who_stays(void **state)
+static void who_stays(void **)
 {
 	static const struct {
 		void (*set)(struct md_service_spec *);
@@ -100,7 +99,6 @@ static void who_stays(void **state)
 		{ NULL, true },           { reads_folder, true }, { writes_volume, false },
 		{ writes_folder, false }, { job, true },          { pinned_and_starts_first, false },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
 		struct world w;
 		begin(&w, table[i].set, NULL);
@@ -110,10 +108,9 @@ static void who_stays(void **state)
 	}
 }
 
-static void a_failed_successor_ends_the_wait(void **state)
+static void a_failed_successor_ends_the_wait(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, NULL, NULL);
 	successor_is(&w, "a", MD_TASK_REJECTED, MD_TRAFFIC_NONE);
 	assert_false(old_stays(&w, "a"));
@@ -129,10 +126,9 @@ static void first_image(struct md_service_spec *s)
 	s->update->order = MD_ORDER_START_FIRST;
 }
 
-static void the_failed_task_of_an_update_that_was_taken_back_is_no_successor(void **state)
+static void the_failed_task_of_an_update_that_was_taken_back_is_no_successor(void **)
 {
 	struct world w;
-	(void)state;
 	world_open(&w, 1);
 	world_add_service(&w, "a", 1, first_image);
 	world_run(&w);
@@ -149,10 +145,9 @@ static void the_failed_task_of_an_update_that_was_taken_back_is_no_successor(voi
 	world_close(&w);
 }
 
-static void so_does_the_shutdown_of_the_last_node(void **state)
+static void so_does_the_shutdown_of_the_last_node(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, NULL, NULL);
 	shut_down(&w, "n1");
 	assert_false(old_stays(&w, "a"));
@@ -176,10 +171,9 @@ static void in_pod_and_writes(struct md_service_spec *s)
 	writes_folder(s);
 }
 
-static void a_pod_leaves_together(void **state)
+static void a_pod_leaves_together(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, in_pod, in_pod_after_a);
 	assert_int_equal(task_of(&w, "b", 1)->desired_state, MD_TASK_READY);
 	successor_is(&w, "a", MD_TASK_RUNNING, MD_TRAFFIC_SERVING);
@@ -206,10 +200,9 @@ static void global(struct md_service_spec *s)
 	s->mode.global = XNEW(struct md_empty);
 }
 
-static void what_cannot_move_stops_last_and_starts_in_place(void **state)
+static void what_cannot_move_stops_last_and_starts_in_place(void **)
 {
 	static void (*const table[])(struct md_service_spec *) = { never_twice, pinned_and_starts_first, global };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
 		struct world w;
 		begin(&w, NULL, table[i]);
@@ -231,10 +224,9 @@ static void what_cannot_move_stops_last_and_starts_in_place(void **state)
 	}
 }
 
-static void a_drain_ends_the_wait_for_a_machine(void **state)
+static void a_drain_ends_the_wait_for_a_machine(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, never_twice, NULL);
 	world_run(&w);
 	assert_int_equal(newest(&w, "a")->status.cause, CAUSE_AWAITS_NODE);
@@ -263,9 +255,8 @@ static void all_go(struct world *w, bool one_by_one)
 	world_new_leader(w);
 }
 
-static void slots_keep_their_nodes(void **state)
+static void slots_keep_their_nodes(void **)
 {
-	(void)state;
 	for (int one_by_one = 0; one_by_one < 2; one_by_one++) {
 		struct world w;
 		all_go(&w, one_by_one);
@@ -280,10 +271,9 @@ static void slots_keep_their_nodes(void **state)
 	}
 }
 
-static void the_tasks_of_a_late_machine_start_elsewhere_and_return(void **state)
+static void the_tasks_of_a_late_machine_start_elsewhere_and_return(void **)
 {
 	struct world w;
-	(void)state;
 	all_go(&w, false);
 	comes_back(&w, "n0");
 	world_run_for(&w, HOME_PATIENCE + NS_PER_SEC);
@@ -294,10 +284,9 @@ static void the_tasks_of_a_late_machine_start_elsewhere_and_return(void **state)
 	world_close(&w);
 }
 
-static void after_the_reboot_of_one_machine_nothing_moves_again(void **state)
+static void after_the_reboot_of_one_machine_nothing_moves_again(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, publish, NULL);
 	world_run(&w);
 	comes_back(&w, "n0");

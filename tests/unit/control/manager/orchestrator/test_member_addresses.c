@@ -111,10 +111,9 @@ static void delete_object(struct world *w, enum store_kind kind, const char *id)
 	world_run_for(w, A_WHILE);
 }
 
-static void test_a_full_subnet_is_updated_and_gives_no_address_away(void **state)
+static void test_a_full_subnet_is_updated_and_gives_no_address_away(void **)
 {
 	struct world w;
-	(void)state;
 	open_with(&w, 4, stateful);
 	int first = address_of(&w, 1), last = address_of(&w, 4);
 
@@ -140,10 +139,9 @@ static void test_a_full_subnet_is_updated_and_gives_no_address_away(void **state
 	world_close(&w);
 }
 
-static void test_the_label_takes_over_the_address_of_a_running_task(void **state)
+static void test_the_label_takes_over_the_address_of_a_running_task(void **)
 {
 	struct world w;
-	(void)state;
 	open_with(&w, 1, on_blue);
 	int address = address_of(&w, 1);
 
@@ -162,11 +160,10 @@ static void test_the_label_takes_over_the_address_of_a_running_task(void **state
 	world_close(&w);
 }
 
-static void test_networks_come_and_go(void **state)
+static void test_networks_come_and_go(void **)
 {
 	struct world w;
 	char id[MESH_ID_LEN + 1];
-	(void)state;
 	open_with(&w, 1, stateful);
 	int address = address_of(&w, 1);
 	md_member_id_of(in_slot(&w, 1), id);
@@ -180,10 +177,9 @@ static void test_networks_come_and_go(void **state)
 	world_close(&w);
 }
 
-static void test_a_slot_that_comes_back_waits_for_its_last_task(void **state)
+static void test_a_slot_that_comes_back_waits_for_its_last_task(void **)
 {
 	struct world w;
-	(void)state;
 	open_with(&w, 2, stateful);
 	int address = address_of(&w, 2);
 
@@ -218,10 +214,9 @@ static void lose_and_remove(struct world *w, node_id node)
 	assert_int_equal(address_of(w, 1), address);
 }
 
-static void test_a_lost_node_is_waited_for_until_it_is_removed(void **state)
+static void test_a_lost_node_is_waited_for_until_it_is_removed(void **)
 {
 	struct world w;
-	(void)state;
 	open_with(&w, 1, stateful);
 	lose_and_remove(&w, in_slot(&w, 1)->node);
 
@@ -233,10 +228,9 @@ static void test_a_lost_node_is_waited_for_until_it_is_removed(void **state)
 	world_close(&w);
 }
 
-static void test_a_refused_step_leaves_no_address_behind(void **state)
+static void test_a_refused_step_leaves_no_address_behind(void **)
 {
 	struct world w;
-	(void)state;
 	open_with(&w, 1, stateful);
 
 	set_scale(&w, "db", 4);
@@ -267,10 +261,9 @@ static void add_label_and_leave_n1(struct md_service_spec *s)
 	strs_add(&s->task.placement->constraints, "node.hostname!=n1");
 }
 
-static void test_a_member_stays_while_its_absent_node_keeps_the_task(void **state)
+static void test_a_member_stays_while_its_absent_node_keeps_the_task(void **)
 {
 	struct world w;
-	(void)state;
 	open_with(&w, 3, patient_global);
 	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n1")->meta.id, struct md_node, n, n->status.state = MD_NODE_DOWN);
 

@@ -56,9 +56,8 @@ static void image1(struct md_service_spec *s)
 	str_set(&s->task.container->image, "bb:1");
 }
 
-static void an_update_goes_on_after_the_clock_is_set_back(void **state)
+static void an_update_goes_on_after_the_clock_is_set_back(void **)
 {
-	(void)state;
 	for (int leader = 0; leader < 2; leader++) {
 		struct world w;
 		begin(&w);
@@ -81,9 +80,8 @@ static void an_update_goes_on_after_the_clock_is_set_back(void **state)
 }
 
 /* Every slot has a failure of the same spec in its history, at a time after the update's start. */
-static void earlier_failures_are_not_of_this_update(void **state)
+static void earlier_failures_are_not_of_this_update(void **)
 {
-	(void)state;
 	for (int clock_is_put_right = 0; clock_is_put_right < 2; clock_is_put_right++) {
 		struct world w;
 		begin(&w);
@@ -108,10 +106,9 @@ static void earlier_failures_are_not_of_this_update(void **state)
 	}
 }
 
-static void a_task_from_a_clock_that_was_ahead_is_not_of_a_resumed_update(void **state)
+static void a_task_from_a_clock_that_was_ahead_is_not_of_a_resumed_update(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w);
 	world_add_service(&w, "s", 2, slowly);
 	world_run(&w);
@@ -130,10 +127,9 @@ static void a_task_from_a_clock_that_was_ahead_is_not_of_a_resumed_update(void *
 	world_close(&w);
 }
 
-static void a_task_that_does_not_stop_holds_nothing_up(void **state)
+static void a_task_that_does_not_stop_holds_nothing_up(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w);
 	world_add_service(&w, "s", 1, NULL);
 	world_run_for(&w, SEC);
@@ -169,9 +165,8 @@ static void fail_and_wait(struct world *w, int times, int64_t skew, int64_t ns)
 	}
 }
 
-static void the_restart_window_ignores_the_clock_of_the_node(void **state)
+static void the_restart_window_ignores_the_clock_of_the_node(void **)
 {
-	(void)state;
 	for (int64_t skew = -FAR; skew <= FAR; skew += FAR) {
 		struct world w;
 		begin(&w);
@@ -184,9 +179,8 @@ static void the_restart_window_ignores_the_clock_of_the_node(void **state)
 	}
 }
 
-static void restarts_by_a_clock_that_was_ahead_do_not_count(void **state)
+static void restarts_by_a_clock_that_was_ahead_do_not_count(void **)
 {
-	(void)state;
 	for (int leader = 0; leader < 2; leader++) {
 		struct world w;
 		begin(&w);
@@ -219,9 +213,8 @@ static size_t placed_after_failures(int64_t skew, int64_t set, int64_t wait)
 	return n;
 }
 
-static void a_node_is_avoided_for_minutes_whatever_the_clocks_say(void **state)
+static void a_node_is_avoided_for_minutes_whatever_the_clocks_say(void **)
 {
-	(void)state;
 	for (int64_t skew = -FAR; skew <= FAR; skew += FAR) {
 		assert_int_equal(placed_after_failures(skew, 0, SEC), 1);
 		assert_int_equal(placed_after_failures(skew, 0, 600 * SEC), 2);
@@ -249,13 +242,12 @@ static void end_run(struct world *w)
 	world_run(w);
 }
 
-static void a_job_keeps_its_times_after_a_start_far_ahead(void **state)
+static void a_job_keeps_its_times_after_a_start_far_ahead(void **)
 {
 	static const struct {
 		const char *schedule;
 		int64_t every;
 	} jobs[] = { { "0 * * * *", 3600 * SEC }, { "0 0 * * *", DAY } };
-	(void)state;
 	for (size_t i = 0; i < 2 * ARRAY_SIZE(jobs); i++) {
 		struct world w;
 		begin(&w);
@@ -284,9 +276,8 @@ static void restore(struct world *w)
 	world_settle(w);
 }
 
-static void after_a_restore_a_job_whose_node_is_down_does_not_run_again(void **state)
+static void after_a_restore_a_job_whose_node_is_down_does_not_run_again(void **)
 {
-	(void)state;
 	schedule = NULL;
 	for (int global = 0; global < 2; global++) {
 		struct world w;
@@ -308,10 +299,9 @@ static void after_a_restore_a_job_whose_node_is_down_does_not_run_again(void **s
 	}
 }
 
-static void after_a_restore_a_job_goes_on_when_its_node_reports(void **state)
+static void after_a_restore_a_job_goes_on_when_its_node_reports(void **)
 {
 	struct world w;
-	(void)state;
 	schedule = NULL;
 	begin(&w);
 	world_add_service(&w, "s", 0, job);
@@ -323,10 +313,9 @@ static void after_a_restore_a_job_goes_on_when_its_node_reports(void **state)
 	world_close(&w);
 }
 
-static void after_a_restore_past_times_make_no_run(void **state)
+static void after_a_restore_past_times_make_no_run(void **)
 {
 	struct world w;
-	(void)state;
 	schedule = "0 0 * * *";
 	begin(&w);
 	w.now += SEC;

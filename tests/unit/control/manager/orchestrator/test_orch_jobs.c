@@ -10,10 +10,9 @@ static void is_global(struct md_service_spec *s)
 	strs_add(&s->task.placement->constraints, "node.labels.disk != slow");
 }
 
-static void global_service(void **state)
+static void global_service(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "agent", 0, is_global);
 	world_run(&w);
@@ -74,10 +73,9 @@ static void end_one(struct world *w, const char *service, int state)
 	fail_msg("no task of %s runs", service);
 }
 
-static void replicated_job_runs_to_its_end(void **state)
+static void replicated_job_runs_to_its_end(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "job", 0, is_job);
 	world_run(&w);
@@ -101,10 +99,9 @@ static void replicated_job_runs_to_its_end(void **state)
 	world_close(&w);
 }
 
-static void global_job_runs_once_a_node(void **state)
+static void global_job_runs_once_a_node(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "job", 0, is_global_job);
 	world_run(&w);

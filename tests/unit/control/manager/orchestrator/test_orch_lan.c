@@ -55,10 +55,9 @@ static unsigned in_use(const struct world *w)
 	return all;
 }
 
-static void test_nodes_with_one_range_share_it_also_under_the_next_leader(void **state)
+static void test_nodes_with_one_range_share_it_also_under_the_next_leader(void **)
 {
 	struct world w;
-	(void)state;
 	open_with(&w, "192.0.2.0/29", "192.0.2.0/29", 2);
 	world_new_leader(&w);
 	set_scale(&w, "web", 6);
@@ -88,16 +87,14 @@ static void update_in_full_ranges(void (*set)(struct md_service_spec *))
 	world_close(&w);
 }
 
-static void test_tasks_go_where_addresses_are_left_and_are_updated_in_full_ranges(void **state)
+static void test_tasks_go_where_addresses_are_left_and_are_updated_in_full_ranges(void **)
 {
-	(void)state;
 	update_in_full_ranges(image2);
 	update_in_full_ranges(image2_first);
 }
 
-static void test_a_task_on_a_lost_node_keeps_its_address_until_the_node_is_removed(void **state)
+static void test_a_task_on_a_lost_node_keeps_its_address_until_the_node_is_removed(void **)
 {
-	(void)state;
 	for (int drained = 0; drained < 2; drained++) {
 		struct world w;
 		open_with(&w, "192.0.2.8/32", "192.0.2.8/32", 1);
@@ -127,11 +124,10 @@ static void assert_lacks(const struct md_network_spec *n, const struct md_node_d
 	assert_non_null(strstr(why.msg, text));
 }
 
-static void test_a_node_is_told_what_it_lacks(void **state)
+static void test_a_node_is_told_what_it_lacks(void **)
 {
 	SCH_LOCAL(md_node_description, d);
 	SCH_LOCAL(md_network_spec, n);
-	(void)state;
 	n = (struct md_network_spec){ .name = xstrdup("lan"),
 		                      .driver.name = xstrdup("ipvlan"),
 		                      .config_from = xstrdup("other") };
@@ -179,9 +175,8 @@ static void move_member(const char *range2, unsigned expected)
 	world_close(&w);
 }
 
-static void test_a_member_keeps_its_address_where_the_range_has_it(void **state)
+static void test_a_member_keeps_its_address_where_the_range_has_it(void **)
 {
-	(void)state;
 	move_member("192.0.2.0/28", 8);
 	move_member("192.0.2.16/30", 16);
 }

@@ -19,10 +19,9 @@ static void wants_memory(struct md_service_spec *s)
 	s->task.resources->reservations->memory_bytes = 6LL << 30;
 }
 
-static void pending_says_why(void **state)
+static void pending_says_why(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "un", 1, wants_ssd);
 	world_run(&w);
@@ -65,12 +64,11 @@ static struct store_tx *new_network(struct world *w, const char *name, char id[M
 	return tx;
 }
 
-static void exhausted_network_says_so(void **state)
+static void exhausted_network_says_so(void **)
 {
 	struct world w;
 	struct md_network *n;
 	char id[MESH_ID_LEN + 1];
-	(void)state;
 	three_nodes(&w);
 	struct store_tx *tx = new_network(&w, "tiny", id, &n);
 	n->spec.ipam = sch_new(&md_ipam_options_schema);
@@ -145,19 +143,17 @@ static size_t cost_of_removing(int services)
 	return tries;
 }
 
-static void who_waits_for_an_address_costs_nothing(void **state)
+static void who_waits_for_an_address_costs_nothing(void **)
 {
-	(void)state;
 	assert_int_equal(cost_of_removing(1200), 60); /* Each freed address is asked for once. */
 }
 
-static void a_full_network_is_said_at_once(void **state)
+static void a_full_network_is_said_at_once(void **)
 {
 	struct world w;
 	struct mesh_err err = { 0 };
 	struct str_list warnings = { 0 };
 	struct md_service_spec spec = { 0 };
-	(void)state;
 	three_nodes(&w);
 	char id[MESH_ID_LEN + 1];
 	mesh_id_make(&w.rng, id);
@@ -194,7 +190,7 @@ static void a_full_network_is_said_at_once(void **state)
 	world_close(&w);
 }
 
-static void traffic_labels(void **state)
+static void traffic_labels(void **)
 {
 	static const struct {
 		const char *label, *value, *error; /* NULL: accepted */
@@ -231,7 +227,6 @@ static void traffic_labels(void **state)
 		  "label mesh.afinity: unknown; labels that begin with mesh. are mesh.strategy, " },
 	};
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct md_service_spec s = { 0 };
@@ -247,13 +242,12 @@ static void traffic_labels(void **state)
 }
 
 /* Rules that nothing would enforce: on the host's network, in a pod, for a container on a node that cannot. */
-static void rules_need_somebody_who_enforces_them(void **state)
+static void rules_need_somebody_who_enforces_them(void **)
 {
 	struct world w;
 	struct mesh_err err = { 0 };
 	struct md_service_spec s = { 0 };
 	char id[MESH_ID_LEN + 1], node[MESH_ID_LEN + 1], task[MESH_ID_LEN + 1], cid[65];
-	(void)state;
 	three_nodes(&w);
 	mesh_id_make(&w.rng, id);
 	mesh_id_make(&w.rng, task);
@@ -299,12 +293,11 @@ static void rules_need_somebody_who_enforces_them(void **state)
 	world_close(&w);
 }
 
-static void sources_do_not_limit_host_mode(void **state)
+static void sources_do_not_limit_host_mode(void **)
 {
 	struct world w;
 	struct mesh_err err = { 0 };
 	struct md_service_spec s = { 0 };
-	(void)state;
 	three_nodes(&w);
 	s.name = xstrdup("web");
 	publish(&s);
@@ -319,14 +312,13 @@ static void sources_do_not_limit_host_mode(void **state)
 }
 
 /* A node sends its own port's IPv4 clients to the task's IPv4 address. */
-static void host_ports_need_ipv4(void **state)
+static void host_ports_need_ipv4(void **)
 {
 	struct world w;
 	struct mesh_err err = { 0 };
 	struct md_service_spec s = { .name = xstrdup("web") };
 	struct md_network *n;
 	char id[MESH_ID_LEN + 1];
-	(void)state;
 	three_nodes(&w);
 	struct store_tx *tx = new_network(&w, "six", id, &n);
 	n->spec.ipv6_enabled = n->spec.ipv4_disabled = true;
@@ -343,7 +335,7 @@ static void host_ports_need_ipv4(void **state)
 }
 
 /* A standalone container and a service cannot both have a port, and neither can have one that the node listens on. */
-static void a_port_has_one_owner(void **state)
+static void a_port_has_one_owner(void **)
 {
 	struct world w;
 	struct mesh_err err = { 0 };
@@ -357,7 +349,6 @@ static void a_port_has_one_owner(void **state)
 		{ 9000, NULL },
 		{ 9000, "Bind for 0.0.0.0:9000 failed: port is already allocated to another task" },
 	};
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 1, publish);
 	world_run(&w);
@@ -396,11 +387,10 @@ static void a_port_has_one_owner(void **state)
 	world_close(&w);
 }
 
-static void checks(void **state)
+static void checks(void **)
 {
 	struct world w;
 	struct mesh_err err = { 0 };
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 1, publish);
 	world_run(&w);

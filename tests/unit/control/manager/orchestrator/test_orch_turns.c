@@ -110,10 +110,9 @@ static void assert_drain_says(const struct world *w, const char *node, const cha
 		fail_msg("no '%s' in '%s'", part, buf_str(&text));
 }
 
-static void an_update_waits_for_each_web_task(void **state)
+static void an_update_waits_for_each_web_task(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, WEB, 3, checked);
 
 	update(&w, image2);
@@ -122,10 +121,9 @@ static void an_update_waits_for_each_web_task(void **state)
 	world_close(&w);
 }
 
-static void start_first_keeps_the_old_task_until_the_new_one_is_ready(void **state)
+static void start_first_keeps_the_old_task_until_the_new_one_is_ready(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, WEB, 3, checked);
 
 	update(&w, image2_first);
@@ -138,10 +136,9 @@ static void start_first_keeps_the_old_task_until_the_new_one_is_ready(void **sta
 	world_close(&w);
 }
 
-static void start_first_keeps_a_single_task(void **state)
+static void start_first_keeps_a_single_task(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, WEB, 1, checked);
 
 	update(&w, cold_first);
@@ -150,10 +147,9 @@ static void start_first_keeps_a_single_task(void **state)
 	world_close(&w);
 }
 
-static void start_first_replaces_a_primary(void **state)
+static void start_first_replaces_a_primary(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, PRIMARY, 3, checked);
 
 	update(&w, image2_first);
@@ -163,10 +159,9 @@ static void start_first_replaces_a_primary(void **state)
 	world_close(&w);
 }
 
-static void a_release_that_is_never_ready_costs_one_replica(void **state)
+static void a_release_that_is_never_ready_costs_one_replica(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, WEB, 3, checked);
 
 	update(&w, cold);
@@ -180,10 +175,9 @@ static void a_release_that_is_never_ready_costs_one_replica(void **state)
 	world_close(&w);
 }
 
-static void a_rollback_begins_with_the_unready_task(void **state)
+static void a_rollback_begins_with_the_unready_task(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, WEB, 3, checked);
 
 	update(&w, cold);
@@ -196,10 +190,9 @@ static void a_rollback_begins_with_the_unready_task(void **state)
 	world_close(&w);
 }
 
-static void no_parallelism_takes_the_last_ready_task(void **state)
+static void no_parallelism_takes_the_last_ready_task(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, WEB, 3, checked);
 
 	update(&w, cold_at_once);
@@ -214,10 +207,9 @@ static void watched_long(struct md_service_spec *s)
 	s->update->monitor = 2 * WARM_S * NS_PER_SEC;
 }
 
-static void an_update_that_begins_while_a_replica_starts_keeps_one_ready(void **state)
+static void an_update_that_begins_while_a_replica_starts_keeps_one_ready(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, WEB, 2, checked);
 
 	world_status(&w, task_of(&w, "s", 0)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
@@ -229,10 +221,9 @@ static void an_update_that_begins_while_a_replica_starts_keeps_one_ready(void **
 	world_close(&w);
 }
 
-static void the_number_follows_scaling(void **state)
+static void the_number_follows_scaling(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, WEB, 3, checked);
 
 	update(&w, cold);
@@ -249,10 +240,9 @@ static void the_number_follows_scaling(void **state)
 	world_close(&w);
 }
 
-static void a_first_check_that_never_passes_leaves_an_old_task(void **state)
+static void a_first_check_that_never_passes_leaves_an_old_task(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, WEB, 3, NULL);
 
 	update(&w, cold_checked);
@@ -265,10 +255,9 @@ static void a_first_check_that_never_passes_leaves_an_old_task(void **state)
 	world_close(&w);
 }
 
-static void an_update_that_goes_on_anyway_keeps_the_last_replica(void **state)
+static void an_update_that_goes_on_anyway_keeps_the_last_replica(void **)
 {
 	void (*const releases[])(struct md_service_spec *) = { cold, cold_first };
-	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(releases); i++) {
 		struct world w;
@@ -285,10 +274,9 @@ static void an_update_that_goes_on_anyway_keeps_the_last_replica(void **state)
 	}
 }
 
-static void the_label_comes_and_goes(void **state)
+static void the_label_comes_and_goes(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, WEB, 3, NULL);
 
 	update(&w, checked);
@@ -302,10 +290,9 @@ static void the_label_comes_and_goes(void **state)
 	world_close(&w);
 }
 
-static void a_database_gets_both_labels(void **state)
+static void a_database_gets_both_labels(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, PRIMARY, 3, NULL);
 
 	update(&w, database);
@@ -314,10 +301,9 @@ static void a_database_gets_both_labels(void **state)
 	world_close(&w);
 }
 
-static void the_primary_goes_last(void **state)
+static void the_primary_goes_last(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, PRIMARY, 3, database);
 
 	update(&w, image2);
@@ -327,10 +313,9 @@ static void the_primary_goes_last(void **state)
 	world_close(&w);
 }
 
-static void a_global_service_takes_turns(void **state)
+static void a_global_service_takes_turns(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, PRIMARY, 0, global_database);
 
 	update(&w, image2);
@@ -347,10 +332,9 @@ static void a_global_service_takes_turns(void **state)
 	world_close(&w);
 }
 
-static void two_drains_take_turns(void **state)
+static void two_drains_take_turns(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, PRIMARY, 3, database);
 	assert_null(apart_crowd(w.s, world_service(&w, "s")).node);
 	assert_drain_says(&w, "n0", "would get most of the members, 2 of 3");
@@ -365,10 +349,9 @@ static void two_drains_take_turns(void **state)
 	world_close(&w);
 }
 
-static void a_lost_successor_does_not_stop_a_member_on_a_drained_node(void **state)
+static void a_lost_successor_does_not_stop_a_member_on_a_drained_node(void **)
 {
 	struct world w;
-	(void)state;
 	open_cluster(&w, 1, 3);
 	world_add_service(&w, "s", 3, stateful);
 	warm_up(&w);
@@ -395,10 +378,9 @@ static void a_lost_successor_does_not_stop_a_member_on_a_drained_node(void **sta
 	world_close(&w);
 }
 
-static void no_healthy_member_stops_while_another_is_down(void **state)
+static void no_healthy_member_stops_while_another_is_down(void **)
 {
 	struct world w;
-	(void)state;
 	open_cluster(&w, 1, 3);
 	program.sick_slot = 3;
 	world_add_service(&w, "s", 3, stateful);
@@ -417,10 +399,9 @@ static void no_healthy_member_stops_while_another_is_down(void **state)
 	world_close(&w);
 }
 
-static void an_update_repairs_members_that_are_healthy_only_together(void **state)
+static void an_update_repairs_members_that_are_healthy_only_together(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, WEB, 3, sick);
 	assert_int_equal(count_tasks(&w, task_started), 3);
 	program.needs_quorum = true;
@@ -430,10 +411,9 @@ static void an_update_repairs_members_that_are_healthy_only_together(void **stat
 	world_close(&w);
 }
 
-static void services_of_one_member_stay_apart_and_take_turns(void **state)
+static void services_of_one_member_stay_apart_and_take_turns(void **)
 {
 	struct world w;
-	(void)state;
 	static const char *const names[] = { "a", "b", "c" };
 	open_cluster(&w, 1, 3);
 	world_add_service(&w, "load", 4, on_n0);
@@ -458,10 +438,9 @@ static void services_of_one_member_stay_apart_and_take_turns(void **state)
 	world_close(&w);
 }
 
-static void a_pod_waits_with_its_member(void **state)
+static void a_pod_waits_with_its_member(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, WEB, 3, member_in_pod);
 	world_add_service(&w, "side", 3, in_pod);
 	warm_up(&w);
@@ -475,10 +454,9 @@ static void a_pod_waits_with_its_member(void **state)
 	world_close(&w);
 }
 
-static void a_pod_that_leaves_serves_until_its_successor_is_ready(void **state)
+static void a_pod_that_leaves_serves_until_its_successor_is_ready(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, WEB, 1, checked_in_pod);
 	world_add_service(&w, "side", 1, in_pod);
 	warm_up(&w);

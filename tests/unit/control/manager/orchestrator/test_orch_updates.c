@@ -12,10 +12,9 @@ static void by_two(struct md_service_spec *s)
 	s->update->delay = 3 * NS_PER_SEC;
 }
 
-static void rolling_update(void **state)
+static void rolling_update(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 5, by_two);
 	world_run(&w);
@@ -47,10 +46,9 @@ static void rolling_update(void **state)
 	world_close(&w);
 }
 
-static void start_first_waits_for_traffic(void **state)
+static void start_first_waits_for_traffic(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 2, start_first);
 	world_run(&w);
@@ -72,11 +70,10 @@ static void start_first_waits_for_traffic(void **state)
 	world_close(&w);
 }
 
-static void failure_pauses(void **state)
+static void failure_pauses(void **)
 {
 	struct world w;
 	char want[128];
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 3, NULL);
 	world_run_for(&w, NS_PER_SEC);
@@ -105,11 +102,10 @@ static void rolls_back(struct md_service_spec *s)
 	s->rollback->parallelism = 0;
 }
 
-static void failure_rolls_back(void **state)
+static void failure_rolls_back(void **)
 {
 	struct world w;
 	char want[128];
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 3, rolls_back);
 	world_run_for(&w, NS_PER_SEC);
@@ -129,11 +125,10 @@ static void failure_rolls_back(void **state)
 	world_close(&w);
 }
 
-static void manual_rollback(void **state)
+static void manual_rollback(void **)
 {
 	struct world w;
 	struct mesh_err err = { 0 };
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 3, NULL);
 	world_run_for(&w, NS_PER_SEC);
@@ -151,10 +146,9 @@ static void manual_rollback(void **state)
 	world_close(&w);
 }
 
-static void new_leader_finishes_the_update(void **state)
+static void new_leader_finishes_the_update(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 4, NULL);
 	world_run_for(&w, NS_PER_SEC);
@@ -170,10 +164,9 @@ static void new_leader_finishes_the_update(void **state)
 	world_close(&w);
 }
 
-static void another_version_of_the_same_spec_replaces_nothing(void **state)
+static void another_version_of_the_same_spec_replaces_nothing(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 3, NULL);
 	world_run_for(&w, NS_PER_SEC);
@@ -208,10 +201,9 @@ static void another_version_of_the_same_spec_replaces_nothing(void **state)
 	world_close(&w);
 }
 
-static void stop_first_waits_for_the_old_one(void **state)
+static void stop_first_waits_for_the_old_one(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 1, NULL);
 	world_run_for(&w, NS_PER_SEC);
@@ -268,11 +260,10 @@ static void three_run(struct world *w, void (*set)(struct md_service_spec *))
 	world_run_for(w, NS_PER_SEC);
 }
 
-static void a_missing_image_costs_no_task(void **state)
+static void a_missing_image_costs_no_task(void **)
 {
 	void (*const kinds[])(struct md_service_spec *) = { NULL, start_first, rolls_back };
 	const int ends[] = { MD_UPDATE_PAUSED, MD_UPDATE_PAUSED, MD_UPDATE_ROLLBACK_COMPLETED };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
 		struct world w;
 		three_run(&w, kinds[i]);
@@ -291,10 +282,9 @@ static void goes_on(struct md_service_spec *s)
 	s->update->failure_action = MD_FAILURE_CONTINUE;
 }
 
-static void an_image_that_comes_late_replaces_one_task_at_a_time(void **state)
+static void an_image_that_comes_late_replaces_one_task_at_a_time(void **)
 {
 	struct world w;
-	(void)state;
 	three_run(&w, goes_on);
 	world_update(&w, "web", image2);
 	run_rejecting(&w, 30);
@@ -317,10 +307,9 @@ static void goes_on_without_restarts(struct md_service_spec *s)
 	s->task.restart->condition = MD_RESTART_NONE;
 }
 
-static void an_update_that_cannot_complete_is_paused_and_can_be_resumed(void **state)
+static void an_update_that_cannot_complete_is_paused_and_can_be_resumed(void **)
 {
 	struct world w;
-	(void)state;
 	three_run(&w, goes_on_without_restarts);
 	world_update(&w, "web", image2);
 	run_rejecting(&w, 30);
@@ -337,10 +326,9 @@ static void an_update_that_cannot_complete_is_paused_and_can_be_resumed(void **s
 	world_close(&w);
 }
 
-static void a_pause_withdraws_successors_that_still_pull(void **state)
+static void a_pause_withdraws_successors_that_still_pull(void **)
 {
 	struct world w;
-	(void)state;
 	three_run(&w, by_two);
 	world_update(&w, "web", image2);
 	world_settle(&w);
@@ -378,10 +366,9 @@ static void one_a_node(struct md_service_spec *s)
 	s->update->parallelism = 2;
 }
 
-static void a_successor_takes_the_room_of_its_predecessor(void **state)
+static void a_successor_takes_the_room_of_its_predecessor(void **)
 {
 	void (*const kinds[])(struct md_service_spec *) = { host_port, global_host_port, most_memory, one_a_node };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
 		struct world w;
 		three_run(&w, kinds[i]);
@@ -406,10 +393,9 @@ static void all_at_once(struct md_service_spec *s)
 	s->update->parallelism = 0;
 }
 
-static void successors_are_spread_as_if_the_old_tasks_were_gone(void **state)
+static void successors_are_spread_as_if_the_old_tasks_were_gone(void **)
 {
 	struct world w;
-	(void)state;
 	world_open(&w, 1);
 	world_add_service(&w, "web", 3, all_at_once);
 	world_run_for(&w, NS_PER_SEC);
@@ -427,10 +413,9 @@ static void nowhere(struct md_service_spec *s)
 	strs_add(&s->task.placement->constraints, "node.hostname==n7");
 }
 
-static void a_successor_without_a_node_costs_no_task(void **state)
+static void a_successor_without_a_node_costs_no_task(void **)
 {
 	struct world w;
-	(void)state;
 	three_run(&w, NULL);
 	world_update(&w, "web", nowhere);
 	world_run_for(&w, 600 * NS_PER_SEC);
@@ -489,9 +474,8 @@ static size_t fewest_up(struct world *w, bool new_leaders)
 	return fewest;
 }
 
-static void start_first_without_room_stops_one_task_at_a_time(void **state)
+static void start_first_without_room_stops_one_task_at_a_time(void **)
 {
-	(void)state;
 	for (size_t i = 0; i < 2 * ARRAY_SIZE(crowded); i++) {
 		struct world w;
 		crowd(&w, i / 2, 3);
@@ -503,9 +487,8 @@ static void start_first_without_room_stops_one_task_at_a_time(void **state)
 	}
 }
 
-static void start_first_waits_for_the_room_that_its_update_frees(void **state)
+static void start_first_waits_for_the_room_that_its_update_frees(void **)
 {
-	(void)state;
 	for (size_t i = 0; crowded[i] != global_host_port; i++) {
 		struct world w;
 		crowd(&w, i, 2);
@@ -516,9 +499,8 @@ static void start_first_waits_for_the_room_that_its_update_frees(void **state)
 	}
 }
 
-static void a_replica_too_many_holds_up_no_update(void **state)
+static void a_replica_too_many_holds_up_no_update(void **)
 {
-	(void)state;
 	for (size_t i = 0; crowded[i / 2] != global_host_port; i++) {
 		struct world w;
 		crowd(&w, i / 2, 6);
@@ -530,10 +512,9 @@ static void a_replica_too_many_holds_up_no_update(void **state)
 	}
 }
 
-static void services_take_turns_in_the_spare_room(void **state)
+static void services_take_turns_in_the_spare_room(void **)
 {
 	struct world w;
-	(void)state;
 	crowd(&w, 1, 1);
 	world_add_service(&w, "api", 1, crowded[1]);
 	world_run_for(&w, NS_PER_SEC);
@@ -544,9 +525,8 @@ static void services_take_turns_in_the_spare_room(void **state)
 	world_close(&w);
 }
 
-static void start_first_stops_no_task_in_vain(void **state)
+static void start_first_stops_no_task_in_vain(void **)
 {
-	(void)state;
 	for (int fits = 0; fits < 2; fits++) {
 		struct world w;
 		crowd(&w, 0, 3);
@@ -589,9 +569,8 @@ static void update_on_a_full_network(void (*set)(struct md_service_spec *))
 	world_close(&w);
 }
 
-static void on_a_full_network_the_old_task_gives_its_address_up(void **state)
+static void on_a_full_network_the_old_task_gives_its_address_up(void **)
 {
-	(void)state;
 	update_on_a_full_network(image2);
 	update_on_a_full_network(image2_first);
 }
@@ -601,10 +580,9 @@ static void on_every_node(struct md_service_spec *s)
 	s->mode.global = XNEW(struct md_empty);
 }
 
-static void not_completed_while_all_nodes_are_away(void **state)
+static void not_completed_while_all_nodes_are_away(void **)
 {
 	struct world w;
-	(void)state;
 	world_open(&w, 1);
 	world_add_service(&w, "web", 0, on_every_node);
 	world_run(&w);
@@ -623,10 +601,9 @@ static void not_completed_while_all_nodes_are_away(void **state)
 }
 
 /* The slot that has paused the update is between two of its tasks when the update is resumed. */
-static void a_resumed_update_counts_a_slot_that_crashes(void **state)
+static void a_resumed_update_counts_a_slot_that_crashes(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 2, NULL);
 	world_run(&w);
@@ -705,18 +682,16 @@ static void retry_crashing_release(void (*set)(struct md_service_spec *), int de
 	world_close(&w);
 }
 
-static void a_retried_release_costs_no_further_replica(void **state)
+static void a_retried_release_costs_no_further_replica(void **)
 {
-	(void)state;
 	retry_crashing_release(slowly, 15);
 	retry_crashing_release(slowly, 0);
 	retry_crashing_release(slowly_without_restarts, 15);
 }
 
-static void a_resumed_update_does_not_wait_for_a_task_that_has_stayed_up(void **state)
+static void a_resumed_update_does_not_wait_for_a_task_that_has_stayed_up(void **)
 {
 	struct world w;
-	(void)state;
 	three_run(&w, slowly);
 	world_update(&w, "web", image2);
 	run_crashing(&w, 5);
@@ -733,10 +708,9 @@ static void no_replicas(struct md_service_spec *s)
 	s->mode.replicated->replicas.v = 0;
 }
 
-static void a_rollback_waits_for_the_replicas_that_it_adds(void **state)
+static void a_rollback_waits_for_the_replicas_that_it_adds(void **)
 {
 	struct world w;
-	(void)state;
 	three_run(&w, NULL);
 	world_update(&w, "web", no_replicas);
 	world_run_for(&w, NS_PER_SEC);
@@ -750,10 +724,9 @@ static void a_rollback_waits_for_the_replicas_that_it_adds(void **state)
 }
 
 /* The node comes back in the step in which the successor in the other slot is prepared. */
-static void the_empty_slot_of_a_node_that_is_back_goes_first(void **state)
+static void the_empty_slot_of_a_node_that_is_back_goes_first(void **)
 {
 	struct world w;
-	(void)state;
 	world_open(&w, 1);
 	world_add_node(&w, "n1");
 	world_add_service(&w, "web", 0, on_every_node);
@@ -779,10 +752,9 @@ static void long_delay(struct md_service_spec *s)
 	s->update->delay = 30 * NS_PER_SEC;
 }
 
-static void a_crash_after_the_monitor_period_frees_no_slot(void **state)
+static void a_crash_after_the_monitor_period_frees_no_slot(void **)
 {
 	struct world w;
-	(void)state;
 	three_run(&w, long_delay);
 	world_update(&w, "web", image2);
 	world_run_for(&w, 10 * NS_PER_SEC);
@@ -795,10 +767,9 @@ static void a_crash_after_the_monitor_period_frees_no_slot(void **state)
 	world_close(&w);
 }
 
-static void a_slot_whose_new_task_loses_its_node_goes_first(void **state)
+static void a_slot_whose_new_task_loses_its_node_goes_first(void **)
 {
 	struct world w;
-	(void)state;
 	three_run(&w, long_delay);
 	world_update(&w, "web", image2);
 	world_settle(&w);
@@ -813,10 +784,9 @@ static void a_slot_whose_new_task_loses_its_node_goes_first(void **state)
 	world_close(&w);
 }
 
-static void the_failed_task_is_stored(void **state)
+static void the_failed_task_is_stored(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 3, NULL);
 	world_run_for(&w, NS_PER_SEC);

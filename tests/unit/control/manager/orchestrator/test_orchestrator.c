@@ -5,10 +5,9 @@
 #include "control/model/objects/network.h"
 #include "tests/support/orch_services.h"
 
-static void create_scale_remove(void **state)
+static void create_scale_remove(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	char id[MESH_ID_LEN + 1];
 	mesh_id_set(id, world_add_service(&w, "web", 6, publish));
@@ -48,10 +47,9 @@ static void create_scale_remove(void **state)
 	world_close(&w);
 }
 
-static void failed_task_is_replaced_after_the_delay(void **state)
+static void failed_task_is_replaced_after_the_delay(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 2, NULL);
 	world_run(&w);
@@ -72,10 +70,9 @@ static void failed_task_is_replaced_after_the_delay(void **state)
 	world_close(&w);
 }
 
-static void lost_and_drained_nodes(void **state)
+static void lost_and_drained_nodes(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 6, NULL);
 	world_run(&w);
@@ -115,11 +112,10 @@ static void lost_and_drained_nodes(void **state)
  * With start-first, the last task on a drained node stops when its successor serves. On a lost node it is replaced at
  * once.
  */
-static void drain_starts_first(void **state)
+static void drain_starts_first(void **)
 {
 	struct world w;
 	char id[MESH_ID_LEN + 1];
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 1, start_first);
 	world_run(&w);
@@ -148,10 +144,9 @@ static void no_restart(struct md_service_spec *s)
 	s->task.restart->max_attempts.v = 3;
 }
 
-static void restart_policy(void **state)
+static void restart_policy(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 1, no_restart);
 	world_run(&w);
@@ -175,10 +170,9 @@ static void restart_policy(void **state)
 	world_close(&w);
 }
 
-static void crash_loop_keeps_delay_and_history(void **state)
+static void crash_loop_keeps_delay_and_history(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 1, NULL);
 	world_run(&w);
@@ -195,10 +189,9 @@ static void crash_loop_keeps_delay_and_history(void **state)
 	world_close(&w);
 }
 
-static void the_delay_holds_without_a_history(void **state)
+static void the_delay_holds_without_a_history(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c,
 	           c->spec.orchestration.task_history = ((struct opt_i64){ true, 0 }));
@@ -214,10 +207,9 @@ static void the_delay_holds_without_a_history(void **state)
 }
 
 /* A clock that was an hour fast is set back: tasks must not wait an hour for their restart. */
-static void a_clock_set_back_holds_nothing_up(void **state)
+static void a_clock_set_back_holds_nothing_up(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 1, NULL);
 	world_run(&w);
@@ -240,10 +232,9 @@ static void a_clock_set_back_holds_nothing_up(void **state)
 	world_close(&w);
 }
 
-static void big_service_goes_in_pieces(void **state)
+static void big_service_goes_in_pieces(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 3500, publish);
 	size_t commits = w.commits;
@@ -269,10 +260,9 @@ static void big_service_goes_in_pieces(void **state)
 	world_close(&w);
 }
 
-static void refused_steps_leave_no_trace(void **state)
+static void refused_steps_leave_no_trace(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 4, publish);
 	for (int i = 0; i < 3; i++) {
@@ -305,10 +295,9 @@ static void on_ssd(struct md_service_spec *s)
 }
 
 /* A step tries to place some of many tasks that wait, and the next ones the others. */
-static void one_task_waits_behind_many(void **state)
+static void one_task_waits_behind_many(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "many", 11000, nowhere);
 	world_settle(&w);
@@ -332,10 +321,9 @@ static void one_task_waits_behind_many(void **state)
 }
 
 /* Tasks come and go while a new leader learns of them: its records are those of one that learns of them afterwards. */
-static void tasks_change_while_it_learns_of_them(void **state)
+static void tasks_change_while_it_learns_of_them(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 9, publish);
 	world_run(&w);
@@ -363,13 +351,12 @@ static void tasks_change_while_it_learns_of_them(void **state)
 }
 
 /* So that published ports answer on nodes that have no IPv4 address. */
-static void the_first_ingress_network_has_ipv6_where_nodes_do(void **state)
+static void the_first_ingress_network_has_ipv6_where_nodes_do(void **)
 {
 	static const struct {
 		const char *addr;
 		bool encrypt, ipv6;
 	} rows[] = { { "172.31.0.1", false, false }, { "fd31::b", false, true }, { "fd31::b", true, true } };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct world w = { .s = store_new() };
 		struct md_cluster c = { .spec.encryption.networks = rows[i].encrypt };

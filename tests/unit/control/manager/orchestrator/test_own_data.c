@@ -116,9 +116,8 @@ static void check_address(const struct world *w, const task_id *task, const char
 	sch_clear(&dp_change_schema, &c);
 }
 
-static void test_no_task_answers_for_one_with_its_own_data(void **state)
+static void test_no_task_answers_for_one_with_its_own_data(void **)
 {
-	(void)state;
 	for (row = rows; row < rows + ARRAY_SIZE(rows); row++) {
 		struct world w;
 		task_id id;

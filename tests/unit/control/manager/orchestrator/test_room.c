@@ -21,11 +21,10 @@ static void scale_to(struct world *w, uint64_t tasks)
 	world_run_for(w, 60 * NS_PER_SEC);
 }
 
-static void said_once_and_taken_back(void **state)
+static void said_once_and_taken_back(void **)
 {
 	struct world w;
 	char id[MESH_ID_LEN + 1];
-	(void)state;
 	world_open(&w, 1);
 	mesh_id_make(&w.rng, id);
 	struct store_tx *tx = store_tx_new(w.s, w.now);

@@ -30,11 +30,10 @@ static void say(struct world *w, uint64_t by, uint64_t of, enum md_busy busy)
 	          &(struct wire_busy){ .tasks = { .v = &x, .n = 1 } });
 }
 
-static void idle_tasks_go_first(void **state)
+static void idle_tasks_go_first(void **)
 {
 	struct world w;
 	service_id asked;
-	(void)state;
 	start(&w, 3, 2);
 	assert_true(orch_next_question(w.b, &asked));
 	assert_false(orch_next_question(w.b, &(service_id){ 0 }));
@@ -59,10 +58,9 @@ static void idle_tasks_go_first(void **state)
 	world_close(&w);
 }
 
-static void a_node_that_does_not_answer_costs_two_seconds(void **state)
+static void a_node_that_does_not_answer_costs_two_seconds(void **)
 {
 	struct world w;
-	(void)state;
 	start(&w, 3, 1);
 	say(&w, 3, 3, MD_BUSY_WORKS);
 	world_run_for(&w, NS_PER_SEC);
@@ -73,10 +71,9 @@ static void a_node_that_does_not_answer_costs_two_seconds(void **state)
 	world_close(&w);
 }
 
-static void nobody_is_asked_without_a_choice(void **state)
+static void nobody_is_asked_without_a_choice(void **)
 {
 	struct world w;
-	(void)state;
 	start(&w, 3, 0);
 	assert_running(&w, "web", NULL, 0);
 	set_scale(&w, "web", 3);

@@ -33,10 +33,9 @@ static void begin(struct world *w, uint64_t replicas, void (*set)(struct md_serv
 	world_run(w);
 }
 
-static void scaling_down_keeps_the_tasks_that_answer(void **state)
+static void scaling_down_keeps_the_tasks_that_answer(void **)
 {
 	struct world w;
-	(void)state;
 	for (enum dp_port_fault fault = DP_PORT_NEVER_OPENED; fault <= DP_PORT_HUNG; fault++) {
 		begin(&w, 2, NULL, 1, fault);
 		set_scale(&w, "web", 1);
@@ -54,10 +53,9 @@ static void scaling_down_keeps_the_tasks_that_answer(void **state)
 	world_close(&w);
 }
 
-static void a_stalled_task_whose_client_waits_stays(void **state)
+static void a_stalled_task_whose_client_waits_stays(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 2, NULL, 2, DP_PORT_STALLED);
 	orch_may_ask(w.b);
 	set_scale(&w, "web", 1);
@@ -79,10 +77,9 @@ static void with_delay(struct md_service_spec *s)
 	s->update->delay = 10 * NS_PER_SEC;
 }
 
-static void an_update_begins_with_the_task_that_has_failed(void **state)
+static void an_update_begins_with_the_task_that_has_failed(void **)
 {
 	struct world w;
-	(void)state;
 	for (enum dp_port_fault fault = DP_PORT_NEVER_OPENED; fault <= DP_PORT_HUNG; fault++) {
 		bool failed = fault == DP_PORT_CLOSED || fault == DP_PORT_HUNG;
 		begin(&w, 2, NULL, 2, fault);
@@ -94,10 +91,9 @@ static void an_update_begins_with_the_task_that_has_failed(void **state)
 	}
 }
 
-static void a_rebalance_moves_the_ejected_task(void **state)
+static void a_rebalance_moves_the_ejected_task(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 2, NULL, 1, DP_PORT_HUNG);
 	world_add_node(&w, "n1");
 	WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "web")->meta.id, struct md_service, s,
@@ -133,7 +129,7 @@ static void has_no_room_for_two(struct md_service_spec *s)
 	s->task.placement->max_replicas = 2;
 }
 
-static void one_task_is_replaced_in_the_order_of_updates(void **state)
+static void one_task_is_replaced_in_the_order_of_updates(void **)
 {
 	static const struct {
 		void (*set)(struct md_service_spec *);
@@ -144,7 +140,6 @@ static void one_task_is_replaced_in_the_order_of_updates(void **state)
 		     { start_first, .first = true },
 		     { start_first, DP_PORT_HUNG, true },
 		     { has_no_room_for_two } };
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct world w;
 		begin(&w, 2, rows[i].set, 2, rows[i].fault);
@@ -163,10 +158,9 @@ static void one_task_is_replaced_in_the_order_of_updates(void **state)
 	}
 }
 
-static void a_task_stays_until_its_successor_can_run(void **state)
+static void a_task_stays_until_its_successor_can_run(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 1, NULL, 0, 0);
 	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n0")->meta.id, struct md_node, n,
 	           n->spec.availability = MD_AVAIL_PAUSE);
@@ -181,10 +175,9 @@ static void a_task_stays_until_its_successor_can_run(void **state)
 	world_close(&w);
 }
 
-static void a_task_that_none_like_it_could_follow_stays(void **state)
+static void a_task_that_none_like_it_could_follow_stays(void **)
 {
 	struct world w;
-	(void)state;
 	begin(&w, 2, NULL, 0, 0);
 	world_update(&w, "web", with_delay);
 	world_add_service(&w, "job", 0, is_global_job);

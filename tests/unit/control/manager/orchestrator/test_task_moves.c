@@ -3,9 +3,8 @@
 #include "tests/support/task_moves.h"
 #include "tests/support/test.h"
 
-static void test_only_forward(void **state)
+static void test_only_forward(void **)
 {
-	(void)state;
 	for (int from = 0; from < MD_TASK_STATE_MAX; from++)
 		for (int to = 0; to < MD_TASK_STATE_MAX; to++) {
 			bool orch = task_move_ok(TASK_BY_LEADER, from, to), node = task_move_ok(TASK_BY_NODE, from, to);
@@ -28,9 +27,8 @@ static void test_only_forward(void **state)
 	assert_false(task_move_ok(TASK_BY_NODE, MD_TASK_READY, MD_TASK_STATE_MAX));
 }
 
-static void test_wishes(void **state)
+static void test_wishes(void **)
 {
-	(void)state;
 	assert_true(task_desired_ok(MD_TASK_READY, MD_TASK_RUNNING));
 	assert_true(task_desired_ok(MD_TASK_RUNNING, MD_TASK_SHUTDOWN));
 	assert_true(task_desired_ok(MD_TASK_SHUTDOWN, MD_TASK_REMOVE));
@@ -38,11 +36,10 @@ static void test_wishes(void **state)
 	assert_false(task_desired_ok(MD_TASK_READY, MD_TASK_STARTING));
 }
 
-static void test_check(void **state)
+static void test_check(void **)
 {
 	struct md_task a = { 0 }, b;
 	struct mesh_err err = { 0 };
-	(void)state;
 	mesh_id_set(a.meta.id, "t1");
 	a.desired_state = MD_TASK_RUNNING;
 	a.status.state = MD_TASK_PENDING;

@@ -16,10 +16,9 @@ struct loaded {
 	char why[256];
 };
 
-static void on_loaded(void *arg, int code, const struct image *i, const struct mesh_err *err)
+static void on_loaded(void *arg, int code, const struct image *, const struct mesh_err *err)
 {
 	struct loaded *l = arg;
-	(void)i;
 	l->done = true;
 	l->code = code;
 	snprintf(l->why, sizeof(l->why), "%s", err ? err->msg : "");

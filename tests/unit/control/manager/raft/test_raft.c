@@ -102,9 +102,8 @@ static void acks(struct raft *r, uint64_t term, uint64_t index, int64_t now)
  * Figure 8 in the Raft paper: the leader of term 4 copies an entry of term 2 to a majority. That does not commit it,
  * because a member without it could still be elected. An entry of term 4 after it commits both.
  */
-static void test_figure_8(void **state)
+static void test_figure_8(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1, 2 };
 	struct raft *r = member(5, terms, 2, 3);
 	int64_t now = elect(r, 3);
@@ -119,9 +118,8 @@ static void test_figure_8(void **state)
 	raft_free(r);
 }
 
-static void test_sole_voter_leads_at_once(void **state)
+static void test_sole_voter_leads_at_once(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1, 1 };
 	struct raft *r = member(1, terms, 2, 1);
 	struct out o = drain(r);
@@ -139,9 +137,8 @@ static void test_sole_voter_leads_at_once(void **state)
 	raft_free(r);
 }
 
-static void test_prevote_raises_no_term(void **state)
+static void test_prevote_raises_no_term(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1 };
 	struct raft *r = member(3, terms, 1, 1);
 	for (int i = 0; i < 20; i++) {
@@ -155,9 +152,8 @@ static void test_prevote_raises_no_term(void **state)
 }
 
 /* Messages may come twice. */
-static void test_a_vote_counts_once(void **state)
+static void test_a_vote_counts_once(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1 };
 	struct raft *r = member(5, terms, 1, 1);
 	struct raft_msg yes = { .type = RAFT_MSG_PREVOTE_REPLY, .from = 2, .term = 2, .ok = true };
@@ -186,9 +182,8 @@ static struct raft_msg append(uint64_t term, uint64_t prev, uint64_t prev_term)
 	};
 }
 
-static void test_promises_wait_for_the_disk(void **state)
+static void test_promises_wait_for_the_disk(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1 };
 	struct raft *r = member(3, terms, 1, 1);
 	struct raft_entry *e = raft_entry_new(2, 1, RAFT_COMMAND, "y", 1);
@@ -222,9 +217,8 @@ static void test_promises_wait_for_the_disk(void **state)
 	raft_free(r);
 }
 
-static void test_one_vote_a_term(void **state)
+static void test_one_vote_a_term(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1, 1 };
 	struct raft *r = member(3, terms, 2, 1);
 	struct raft_msg ask = { .type = RAFT_MSG_VOTE, .from = 2, .term = 2, .index = 1, .log_term = 1 };
@@ -260,9 +254,8 @@ static int64_t campaign(struct raft *r)
 }
 
 /* A vote that arrives when its candidate has gone on to the next term may since have been given to another one. */
-static void test_votes_of_old_terms_do_not_count(void **state)
+static void test_votes_of_old_terms_do_not_count(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1 };
 	struct raft *r = member(3, terms, 1, 1);
 	campaign(r);
@@ -275,9 +268,8 @@ static void test_votes_of_old_terms_do_not_count(void **state)
 	raft_free(r);
 }
 
-static void test_a_heard_leader_is_not_disturbed(void **state)
+static void test_a_heard_leader_is_not_disturbed(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1 };
 	struct raft *r = member(3, terms, 1, 1);
 	give(r, append(1, 1, 1), 10);
@@ -324,9 +316,8 @@ static uint64_t heir(struct raft *r, int *done)
 }
 
 /* The one that lacks nothing and answers, then the next. Meanwhile no entry is taken. */
-static void test_leadership_goes_to_who_can_take_it(void **state)
+static void test_leadership_goes_to_who_can_take_it(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1 }, all[] = { 2, 3, 4 }, best[] = { 4 }, second[] = { 3 };
 	struct raft *r = member(5, terms, 1, 1);
 	int64_t now = elect(r, 1);
@@ -362,9 +353,8 @@ static void test_leadership_goes_to_who_can_take_it(void **state)
  * The leader's daemon stood still before it was told to stop. That time is not the heir's: a second one that is told at once
  * would ask for votes against the first.
  */
-static void test_an_heir_gets_its_time(void **state)
+static void test_an_heir_gets_its_time(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1 }, all[] = { 2, 3, 4 };
 	struct raft *r = member(5, terms, 1, 1);
 	int64_t now = elect(r, 1);
@@ -384,9 +374,8 @@ static void test_an_heir_gets_its_time(void **state)
 }
 
 /* A leader goes on as before until the others can do without it. */
-static void test_a_leader_waits_for_who_catches_up(void **state)
+static void test_a_leader_waits_for_who_catches_up(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1 }, both[] = { 2, 3 }, late[] = { 3 };
 	struct raft *r = member(3, terms, 1, 1);
 	int64_t now = elect(r, 1);
@@ -428,9 +417,8 @@ static void test_a_leader_waits_for_who_catches_up(void **state)
 }
 
 /* A leader that pauses again and again, on a busy machine, gets more time, and less when it has stopped to do so. */
-static void test_pauses_are_remembered(void **state)
+static void test_pauses_are_remembered(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1 };
 	struct raft *r = member(3, terms, 1, 1);
 	int64_t now = 10;
@@ -447,9 +435,8 @@ static void test_pauses_are_remembered(void **state)
 }
 
 /* A leader that did not run has asked nobody: no answer is no reason to step down, until it has asked. */
-static void test_a_leader_that_paused_asks_first(void **state)
+static void test_a_leader_that_paused_asks_first(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1 }, all[] = { 2, 3 };
 	struct raft *r = member(3, terms, 1, 1);
 	int64_t now = elect(r, 1);
@@ -468,9 +455,8 @@ static void test_a_leader_that_paused_asks_first(void **state)
 }
 
 /* The connection to the leader ended: nobody waits for its silence. */
-static void test_a_leader_that_hung_up_is_followed_soon(void **state)
+static void test_a_leader_that_hung_up_is_followed_soon(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1 };
 	struct raft *r = member(3, terms, 1, 1);
 	give(r, append(1, 1, 1), 10);
@@ -494,9 +480,8 @@ static void test_a_leader_that_hung_up_is_followed_soon(void **state)
 	raft_free(r);
 }
 
-static void test_reads_of_a_turn_share_a_round(void **state)
+static void test_reads_of_a_turn_share_a_round(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1 };
 	struct raft *r = member(5, terms, 1, 1);
 	int64_t now = elect(r, 1);
@@ -518,9 +503,8 @@ static void test_reads_of_a_turn_share_a_round(void **state)
 }
 
 /* A slow disk does not look like a dead member, and promises nothing. What only tells of a commit gets no answer. */
-static void test_heartbeats_do_not_wait_for_the_disk(void **state)
+static void test_heartbeats_do_not_wait_for_the_disk(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1 };
 	struct raft *r = member(3, terms, 1, 1);
 	struct raft_entry *e = raft_entry_new(2, 1, RAFT_COMMAND, "y", 1);
@@ -543,9 +527,8 @@ static void test_heartbeats_do_not_wait_for_the_disk(void **state)
 	raft_free(r);
 }
 
-static void test_leader_without_a_quorum_gives_up(void **state)
+static void test_leader_without_a_quorum_gives_up(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1 };
 	struct raft *r = member(5, terms, 1, 1);
 	int64_t now = elect(r, 1);
@@ -560,9 +543,8 @@ static void test_leader_without_a_quorum_gives_up(void **state)
 	raft_free(r);
 }
 
-static void test_conflicts_are_replaced_and_replies_say_where(void **state)
+static void test_conflicts_are_replaced_and_replies_say_where(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1, 1, 2, 2, 2 };
 	struct raft *r = member(3, terms, 5, 2);
 	give(r, append(3, 5, 3), 1);
@@ -589,9 +571,8 @@ static void test_conflicts_are_replaced_and_replies_say_where(void **state)
 	raft_free(r);
 }
 
-static void test_one_change_at_a_time(void **state)
+static void test_one_change_at_a_time(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1 };
 	struct raft *r = member(5, terms, 1, 1);
 	struct mesh_err err = { 0 };
@@ -619,9 +600,8 @@ static void test_one_change_at_a_time(void **state)
 }
 
 /* A candidate's own vote counts only when it is on disk. */
-static void test_own_vote_counts_when_durable(void **state)
+static void test_own_vote_counts_when_durable(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1 };
 	struct raft *r = member(3, terms, 1, 1);
 	struct raft_entry *e = raft_entry_new(2, 1, RAFT_COMMAND, "y", 1);
@@ -643,9 +623,8 @@ static void test_own_vote_counts_when_durable(void **state)
 }
 
 /* A known error in changing one member at a time: a new leader must first commit an entry of its own term. */
-static void test_no_change_before_the_terms_first_entry(void **state)
+static void test_no_change_before_the_terms_first_entry(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1 };
 	struct raft *r = member(5, terms, 1, 1);
 	struct raft_msg m = append(1, 1, 1);
@@ -662,9 +641,8 @@ static void test_no_change_before_the_terms_first_entry(void **state)
 }
 
 /* Entries are replaced while their write is running: its end does not make the new entries durable. */
-static void test_overtaken_write_proves_nothing(void **state)
+static void test_overtaken_write_proves_nothing(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1 };
 	struct raft *r = member(3, terms, 1, 1);
 	struct raft_entry *old = raft_entry_new(2, 1, RAFT_COMMAND, "y", 1),
@@ -692,9 +670,8 @@ static void test_overtaken_write_proves_nothing(void **state)
 	raft_free(r);
 }
 
-static void test_last_voter_stays(void **state)
+static void test_last_voter_stays(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1 };
 	struct raft *r = member(1, terms, 1, 1);
 	raft_persisted(r, drain(r).seq, 0);
@@ -705,9 +682,8 @@ static void test_last_voter_stays(void **state)
 	raft_free(r);
 }
 
-static void test_full_disk_forgets_what_nobody_saw(void **state)
+static void test_full_disk_forgets_what_nobody_saw(void **)
 {
-	(void)state;
 	static const uint64_t terms[] = { 1 };
 	struct raft *r = member(1, terms, 1, 1);
 	raft_persisted(r, drain(r).seq, 0);
@@ -735,9 +711,8 @@ static void test_full_disk_forgets_what_nobody_saw(void **state)
 	raft_free(r);
 }
 
-static void test_a_lost_log_has_no_vote(void **state)
+static void test_a_lost_log_has_no_vote(void **)
 {
-	(void)state;
 	for (unsigned voters = 1; voters <= 3; voters += 2) {
 		struct raft *r = member_with(voters, (uint64_t[]){ 1 }, 1, 1, true);
 		raft_tick(r, raft_due(r));
@@ -752,9 +727,8 @@ static void test_a_lost_log_has_no_vote(void **state)
 }
 
 /* The leader may be of a term that the member has forgotten to be over. */
-static void test_a_lost_log_confirms_nothing_new(void **state)
+static void test_a_lost_log_confirms_nothing_new(void **)
 {
-	(void)state;
 	struct raft *r = member_with(3, (uint64_t[]){ 1, 1, 1 }, 3, 1, true);
 	give(r,
 	     (struct raft_msg){ .type = RAFT_MSG_APPEND,
@@ -773,9 +747,8 @@ static void test_a_lost_log_confirms_nothing_new(void **state)
 	raft_free(r);
 }
 
-static void test_a_lost_log_ends_a_leader_that_insists(void **state)
+static void test_a_lost_log_ends_a_leader_that_insists(void **)
 {
-	(void)state;
 	for (int lost = 0; lost < 2; lost++) {
 		struct raft *r = member_with(3, (uint64_t[]){ 1 }, 1, 1, lost);
 		for (int i = 0; i < 30; i++)
@@ -788,9 +761,8 @@ static void test_a_lost_log_ends_a_leader_that_insists(void **state)
 	}
 }
 
-static void test_a_leader_tells_a_loss_from_a_late_refusal(void **state)
+static void test_a_leader_tells_a_loss_from_a_late_refusal(void **)
 {
-	(void)state;
 	struct raft *r = member(5, (uint64_t[]){ 1 }, 1, 1);
 	int64_t now = elect(r, 1);
 	struct raft_msg refusal = { .type = RAFT_MSG_APPEND_REPLY, .from = 2, .term = 2, .index = 2, .round = 1 };
@@ -805,9 +777,8 @@ static void test_a_leader_tells_a_loss_from_a_late_refusal(void **state)
 	raft_free(r);
 }
 
-static void test_message_round_trip(void **state)
+static void test_message_round_trip(void **)
 {
-	(void)state;
 	struct raft_entry *e[2] = { raft_entry_new(8, 3, RAFT_COMMAND, "abc", 3),
 		                    raft_entry_new(9, 4, RAFT_NOOP, NULL, 0) };
 	struct raft_msg all[] = {

@@ -115,9 +115,8 @@ static void picture_encode(const void *b, struct buf *out)
 	buf_put(out, ((const struct buf *)b)->data, ((const struct buf *)b)->len);
 }
 
-static void picture_drop(void *arg, void *b)
+static void picture_drop(void *, void *b)
 {
-	(void)arg;
 	buf_fini(b);
 	free(b);
 }
@@ -513,11 +512,10 @@ static void test_without_a_mark(void **state)
 }
 
 /* A former leader may still name the id that this node had before. */
-static void test_a_former_id_has_lost_its_log(void **state)
+static void test_a_former_id_has_lost_its_log(void **)
 {
 	struct raft_mark m = { 0 };
 	const struct wal_end none = { 0 };
-	(void)state;
 	for (uint64_t id = 1; id <= 3; id++)
 		raft_mark_take(&m, 42, id);
 	assert_true(raft_mark_lost(&m, 42, 1, &none, false));
@@ -529,9 +527,8 @@ enum { BUSY = 24 }; /* more than the queues of the disk and the CPU have threads
 static uv_sem_t released;
 static int busy;
 
-static void wait_released(struct work *w)
+static void wait_released(struct work *)
 {
-	(void)w;
 	uv_sem_wait(&released);
 }
 

@@ -2,9 +2,8 @@
 /* The log on disk: batches, segments and snapshots; writes that were cut off, and damage. */
 #include "tests/support/wal_files.h"
 
-static void test_crc(void **state)
+static void test_crc(void **)
 {
-	(void)state;
 	assert_int_equal(crc32c(0, "123456789", 9), 0xe3069283u);
 	assert_int_equal(crc32c(crc32c(0, "1234", 4), "56789", 5), 0xe3069283u);
 	uint8_t zeros[32] = { 0 };

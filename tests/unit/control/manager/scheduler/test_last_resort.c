@@ -25,10 +25,9 @@ static void has_volume(struct md_service_spec *s)
 		(struct md_mount){ .type = MD_MOUNT_VOLUME, .source = xstrdup("data"), .target = xstrdup("/data") };
 }
 
-static void tasks_stay_and_successors_go_where_there_is_room(void **state)
+static void tasks_stay_and_successors_go_where_there_is_room(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "web", 3, NULL);
 	world_run(&w);
@@ -44,10 +43,9 @@ static void tasks_stay_and_successors_go_where_there_is_room(void **state)
 	world_close(&w);
 }
 
-static void a_single_node_keeps_its_services_going_and_takes_no_more(void **state)
+static void a_single_node_keeps_its_services_going_and_takes_no_more(void **)
 {
 	struct world w;
-	(void)state;
 	world_open(&w, 1);
 	world_add_service(&w, "web", 1, NULL);
 	world_run(&w);
@@ -71,10 +69,9 @@ static void a_single_node_keeps_its_services_going_and_takes_no_more(void **stat
 	world_close(&w);
 }
 
-static void on_a_full_disk_an_update_stops_nothing(void **state)
+static void on_a_full_disk_an_update_stops_nothing(void **)
 {
 	struct world w;
-	(void)state;
 	world_open(&w, 1);
 	world_add_service(&w, "web", 1, NULL);
 	world_run(&w);
@@ -88,10 +85,9 @@ static void on_a_full_disk_an_update_stops_nothing(void **state)
 	world_close(&w);
 }
 
-static void a_global_service_is_updated_there_but_not_begun(void **state)
+static void a_global_service_is_updated_there_but_not_begun(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "agent", 0, is_global);
 	world_run(&w);
@@ -104,10 +100,9 @@ static void a_global_service_is_updated_there_but_not_begun(void **state)
 	world_close(&w);
 }
 
-static void a_task_stays_with_its_volume(void **state)
+static void a_task_stays_with_its_volume(void **)
 {
 	struct world w;
-	(void)state;
 	three_nodes(&w);
 	world_add_service(&w, "db", 1, has_volume);
 	world_run(&w);

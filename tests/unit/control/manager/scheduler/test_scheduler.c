@@ -307,19 +307,17 @@ static void against_the_twin(uint64_t seed)
 	sched_free(s);
 }
 
-static void test_twin(void **state)
+static void test_twin(void **)
 {
 	const uint64_t seeds = getenv("MESH_EMULATED") ? 10 : 200; /* qemu-user takes minutes for 200 */
-	(void)state;
 	for (uint64_t seed = 1; seed <= seeds; seed++)
 		against_the_twin(seed);
 }
 
 /* A batch gives the same placements as its tasks one by one. */
-static void test_batch_is_one_by_one(void **state)
+static void test_batch_is_one_by_one(void **)
 {
 	struct mesh_rng r;
-	(void)state;
 	for (uint64_t seed = 1; seed <= 50; seed++) {
 		char got[2][40][MESH_ID_LEN + 1];
 		for (int batched = 0; batched < 2; batched++) {
@@ -360,11 +358,10 @@ static void test_batch_is_one_by_one(void **state)
 
 /* ---- rules ---- */
 
-static void test_strategies(void **state)
+static void test_strategies(void **)
 {
 	struct mesh_rng r;
 	char id[8];
-	(void)state;
 	mesh_rng_seed(&r, 1);
 	struct sched *s = sched_new(&r);
 	put_node(s, "n0", 4, 4 * GIB, NULL);
@@ -398,7 +395,7 @@ static void test_strategies(void **state)
  * Tasks are spread evenly over zones, then over racks in each zone, then over nodes: 16 tasks, zone a has a third of
  * the nodes.
  */
-static void test_nested_preferences(void **state)
+static void test_nested_preferences(void **)
 {
 	static const struct {
 		const char *name, *zone, *rack;
@@ -411,7 +408,6 @@ static void test_nested_preferences(void **state)
 	struct mesh_rng r;
 	char id[8];
 	int got[ARRAY_SIZE(nodes)] = { 0 };
-	(void)state;
 	mesh_rng_seed(&r, 1);
 	struct sched *s = sched_new(&r);
 	for (size_t i = 0; i < ARRAY_SIZE(nodes); i++) {
@@ -434,10 +430,9 @@ static void test_nested_preferences(void **state)
 	sched_free(s);
 }
 
-static void test_failures_weigh(void **state)
+static void test_failures_weigh(void **)
 {
 	struct mesh_rng r;
-	(void)state;
 	mesh_rng_seed(&r, 1);
 	struct sched *s = sched_new(&r);
 	put_node(s, "n0", 4, GIB, NULL);
@@ -471,11 +466,10 @@ static void add_generic(struct md_resources *r, const char *kind, const char *va
 	}
 }
 
-static void test_generic_resources(void **state)
+static void test_generic_resources(void **)
 {
 	struct mesh_rng r;
 	char id[8];
-	(void)state;
 	mesh_rng_seed(&r, 1);
 	struct sched *s = sched_new(&r);
 	struct md_node *n = new_node("n0", 4, GIB, NULL);
@@ -505,11 +499,10 @@ static void test_generic_resources(void **state)
 	sched_free(s);
 }
 
-static void test_explanations(void **state)
+static void test_explanations(void **)
 {
 	struct mesh_rng r;
 	char text[SCHED_TEXT_MAX], detail[SCHED_TEXT_MAX];
-	(void)state;
 	mesh_rng_seed(&r, 1);
 	struct sched *s = sched_new(&r);
 	struct md_task *t = new_task("t", "web");
@@ -548,11 +541,10 @@ static const struct md_network *find_safe(void *safe, const char *network)
 }
 
 /* A task of an encrypted network goes where a key is, however full that node is. */
-static void test_encrypted(void **state)
+static void test_encrypted(void **)
 {
 	struct mesh_rng r;
 	char text[SCHED_TEXT_MAX], detail[SCHED_TEXT_MAX];
-	(void)state;
 	mesh_rng_seed(&r, 1);
 	struct sched *s = sched_new(&r);
 	SCH_LOCAL(md_network, safe);
@@ -588,11 +580,10 @@ static void test_encrypted(void **state)
 	sched_free(s);
 }
 
-static void test_confirm(void **state)
+static void test_confirm(void **)
 {
 	struct mesh_rng r;
 	char text[SCHED_TEXT_MAX], detail[SCHED_TEXT_MAX];
-	(void)state;
 	mesh_rng_seed(&r, 1);
 	struct sched *s = sched_new(&r);
 	put_node(s, "n0", 1, GIB, NULL);
@@ -618,7 +609,7 @@ static void test_confirm(void **state)
 
 /* ---- constraints ---- */
 
-static void test_constraints(void **state)
+static void test_constraints(void **)
 {
 	static const struct {
 		const char *expr;
@@ -646,7 +637,6 @@ static void test_constraints(void **state)
 	static const char *const bad[] = { "",          "node.id", "node.id=x",   "zone==a",     "node.labels.==a",
 		                           "node.id==", "==x",     "node.ip==me", "node.id==a;b" };
 	struct md_node *n = new_node("n0", 1, GIB, "a");
-	(void)state;
 	smap_set(&n->description.engine.labels, "disk", "ssd");
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct str_list l = { 0 };

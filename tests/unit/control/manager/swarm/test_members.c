@@ -15,21 +15,18 @@ static struct mesh_rng rng;
 static uint64_t silent, silent_too, lost;
 static size_t changed; /* number of changes in the last call */
 
-static const char *where(void *arg, uint64_t member)
+static const char *where(void *, uint64_t member)
 {
-	(void)arg;
 	return member == silent || member == silent_too ? NULL : "10.0.0.1:2377";
 }
 
-static bool heard(void *arg, uint64_t member)
+static bool heard(void *, uint64_t member)
 {
-	(void)arg;
 	return member != lost;
 }
 
-static bool connected(void *arg, const char *node)
+static bool connected(void *, const char *node)
 {
-	(void)arg;
 	return strcmp(node, "away") != 0;
 }
 
@@ -77,9 +74,8 @@ static void settle(uint64_t self)
 	fail_msg("the members do not settle");
 }
 
-static int begin(void **state)
+static int begin(void **)
 {
-	(void)state;
 	store = store_new();
 	silent = silent_too = lost = 0;
 	mesh_rng_seed(&rng, 7);
@@ -93,16 +89,14 @@ static int begin(void **state)
 	return 0;
 }
 
-static int end(void **state)
+static int end(void **)
 {
-	(void)state;
 	store_free(store);
 	return 0;
 }
 
-static void a_promoted_node_learns_before_it_votes(void **state)
+static void a_promoted_node_learns_before_it_votes(void **)
 {
-	(void)state;
 	set_role("b", MD_ROLE_MANAGER);
 	assert_int_equal(look(1).op, MEMBERS_KEEP); /* the store does not know its Raft id yet */
 	uint64_t b = member("b");
@@ -116,9 +110,8 @@ static void a_promoted_node_learns_before_it_votes(void **state)
 	assert_false(n->manager->leader);
 }
 
-static void nobody_is_added_before_it_answers(void **state)
+static void nobody_is_added_before_it_answers(void **)
 {
-	(void)state;
 	set_role("b", MD_ROLE_MANAGER);
 	(void)look(1);
 	silent = member("b");
@@ -127,9 +120,8 @@ static void nobody_is_added_before_it_answers(void **state)
 	assert_int_equal(look(1).op, MEMBERS_ADD);
 }
 
-static void a_demoted_node_is_another_member_when_it_comes_back(void **state)
+static void a_demoted_node_is_another_member_when_it_comes_back(void **)
 {
-	(void)state;
 	set_role("b", MD_ROLE_MANAGER);
 	settle(1);
 	uint64_t first = member("b");
@@ -142,9 +134,8 @@ static void a_demoted_node_is_another_member_when_it_comes_back(void **state)
 	assert_true(member("b") && member("b") != first);
 }
 
-static void a_leader_that_goes_hands_over(void **state)
+static void a_leader_that_goes_hands_over(void **)
 {
-	(void)state;
 	set_role("b", MD_ROLE_MANAGER);
 	set_role("c", MD_ROLE_MANAGER);
 	settle(1);
@@ -158,10 +149,9 @@ static void a_leader_that_goes_hands_over(void **state)
 	assert_int_equal(member("a"), 0);
 }
 
-static void nobody_goes_when_no_majority_would_be_left(void **state)
+static void nobody_goes_when_no_majority_would_be_left(void **)
 {
 	struct mesh_err err = { 0 };
-	(void)state;
 	set_role("b", MD_ROLE_MANAGER);
 	set_role("c", MD_ROLE_MANAGER);
 	settle(1);
@@ -181,9 +171,8 @@ static void nobody_goes_when_no_majority_would_be_left(void **state)
 }
 
 /* c has just lost its power, and nobody knows it yet. */
-static void nobody_goes_on_the_word_of_a_lost_manager(void **state)
+static void nobody_goes_on_the_word_of_a_lost_manager(void **)
 {
-	(void)state;
 	set_role("b", MD_ROLE_MANAGER);
 	set_role("c", MD_ROLE_MANAGER);
 	settle(1);
@@ -194,18 +183,16 @@ static void nobody_goes_on_the_word_of_a_lost_manager(void **state)
 	assert_int_equal(look(1).op, MEMBERS_REMOVE);
 }
 
-static void the_last_manager_stays(void **state)
+static void the_last_manager_stays(void **)
 {
 	struct mesh_err err = { 0 };
-	(void)state;
 	assert_int_equal(members_may_go(store, store_get(store, STORE_NODE, "a"), &err), MESH_E_IN_USE);
 	assert_non_null(strstr(err.msg, "the last manager"));
 }
 
 /* Both of two managers are demoted at once. */
-static void one_manager_is_left(void **state)
+static void one_manager_is_left(void **)
 {
-	(void)state;
 	set_role("b", MD_ROLE_MANAGER);
 	settle(1);
 	set_role("a", MD_ROLE_WORKER);
@@ -217,9 +204,8 @@ static void one_manager_is_left(void **state)
 
 /* ---- a number of managers that is kept ---- */
 
-static int64_t silence(void *arg, uint64_t m)
+static int64_t silence(void *, uint64_t m)
 {
-	(void)arg;
 	return m == silent || m == silent_too ? 90 * INT64_C(1000000000) : 0;
 }
 
@@ -237,10 +223,9 @@ static bool heal(const struct str_map *labels, char why[300])
 }
 
 /* A node that would lose some of the state is not promoted, by hand or by itself. */
-static void an_old_release_does_not_become_a_manager(void **state)
+static void an_old_release_does_not_become_a_manager(void **)
 {
 	struct mesh_err err = { 0 };
-	(void)state;
 	struct store_tx *tx = store_tx_new(store, 1);
 	struct md_cluster *c = store_tx_create(tx, STORE_CLUSTER, "x");
 	c->level = store_level_known;
@@ -279,11 +264,10 @@ static const char *message_of(const char *node)
 	return ((const struct md_node *)store_get(store, STORE_NODE, node))->status.message;
 }
 
-static void a_lost_manager_is_replaced(void **state)
+static void a_lost_manager_is_replaced(void **)
 {
 	struct str_map labels = { 0 };
 	char why[300];
-	(void)state;
 	set_role("b", MD_ROLE_MANAGER);
 	set_role("c", MD_ROLE_MANAGER);
 	settle(1);
@@ -307,11 +291,10 @@ static void a_lost_manager_is_replaced(void **state)
 }
 
 /* Five managers are lost one after the other, and there is no worker: three go on, and may lose one more. */
-static void lost_managers_without_a_successor_do_not_count(void **state)
+static void lost_managers_without_a_successor_do_not_count(void **)
 {
 	struct str_map labels = { 0 };
 	char why[300];
-	(void)state;
 	smap_set(&labels, "mesh.managers", "5");
 	for (char id[] = "b"; *id <= 'e'; (*id)++)
 		set_role(id, MD_ROLE_MANAGER);
@@ -329,11 +312,10 @@ static void lost_managers_without_a_successor_do_not_count(void **state)
 	smap_clear(&labels);
 }
 
-static void managers_are_spread_over_a_label(void **state)
+static void managers_are_spread_over_a_label(void **)
 {
 	struct str_map labels = { 0 };
 	char why[300];
-	(void)state;
 	put_worker("b", "rack", "1");
 	put_worker("c", "rack", "1");
 	put_worker("d", "rack", "2");
@@ -345,13 +327,12 @@ static void managers_are_spread_over_a_label(void **state)
 	smap_clear(&labels);
 }
 
-static void labels_of_the_swarm(void **state)
+static void labels_of_the_swarm(void **)
 {
 	static const char *const wrong[][2] = { { "mesh.managers", "4" },
 		                                { "mesh.managers.after", "1s" },
 		                                { "mesh.manager", "3" } };
 	struct quorum_want w;
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(wrong); i++) {
 		struct str_map labels = { 0 };
 		struct mesh_err err = { 0 };
@@ -362,9 +343,8 @@ static void labels_of_the_swarm(void **state)
 	}
 }
 
-static void a_former_managers_certificate_is_known(void **state)
+static void a_former_managers_certificate_is_known(void **)
 {
-	(void)state;
 	struct store_tx *tx = store_tx_new(store, 1);
 	(void)store_tx_create(tx, STORE_CLUSTER, "c");
 	commit_tx(store, tx);

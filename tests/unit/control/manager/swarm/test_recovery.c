@@ -27,11 +27,10 @@ static void add_node(struct store_tx *tx, const char *id, int role, uint64_t mem
 	n->manager->leader = member == 1;
 }
 
-static void the_others_become_workers(void **state)
+static void the_others_become_workers(void **)
 {
 	struct store *s = store_new();
 	struct store_tx *tx = store_tx_new(s, 1);
-	(void)state;
 	(void)store_tx_create(tx, STORE_CLUSTER, "swarm");
 	add_node(tx, "a", MD_ROLE_MANAGER, 1);
 	add_node(tx, "b", MD_ROLE_MANAGER, 22);
@@ -60,11 +59,10 @@ static void the_others_become_workers(void **state)
 	store_free(s);
 }
 
-static void demoting_changes_roles_only(void **state)
+static void demoting_changes_roles_only(void **)
 {
 	struct store *s = store_new();
 	struct store_tx *tx = store_tx_new(s, 1);
-	(void)state;
 	add_node(tx, "a", MD_ROLE_MANAGER, 1);
 	add_node(tx, "b", MD_ROLE_MANAGER, 22);
 	commit_tx(s, tx);
@@ -77,11 +75,10 @@ static void demoting_changes_roles_only(void **state)
 	store_free(s);
 }
 
-static void epochs_are_compared(void **state)
+static void epochs_are_compared(void **)
 {
 	char texts[] = "x\0y\0z", *xs[] = { texts }, *ys[] = { texts, texts + 2 }, *zs[] = { texts, texts + 4 };
 	struct str_list none = { 0 }, x = { xs, 1 }, xy = { ys, 2 }, xz = { zs, 2 };
-	(void)state;
 	assert_int_equal(epoch_compare(&none, &none), EPOCH_SAME);
 	assert_int_equal(epoch_compare(&xy, &xy), EPOCH_SAME);
 	assert_int_equal(epoch_compare(&none, &x), EPOCH_LATER);
@@ -95,18 +92,16 @@ static void epochs_are_compared(void **state)
 static char dir[64];
 static struct seal_key *key;
 
-static int begin(void **state)
+static int begin(void **)
 {
-	(void)state;
 	log_set_level(LOG_ERROR_);
 	key = seal_key_of(7);
 	snprintf(dir, sizeof(dir), "/tmp/mesh-seed-XXXXXX");
 	return mkdtemp(dir) ? 0 : -1;
 }
 
-static int end(void **state)
+static int end(void **)
 {
-	(void)state;
 	seal_key_free(key);
 	fs_remove_tree(dir);
 	return access(dir, F_OK) == 0 ? -1 : 0;
@@ -132,17 +127,15 @@ static void put(struct wal *w, uint64_t index, uint64_t term, enum raft_entry_ty
 	wal_batch_fini(&b);
 }
 
-static int take_snapshot(void *arg, const void *p, size_t n, struct mesh_err *err)
+static int take_snapshot(void *arg, const void *p, size_t n, struct mesh_err *)
 {
-	(void)err;
 	buf_clear(arg);
 	buf_put(arg, p, n);
 	return 0;
 }
 
-static int take_command(void *arg, uint64_t index, const void *p, size_t n, struct mesh_err *err)
+static int take_command(void *arg, uint64_t, const void *p, size_t n, struct mesh_err *err)
 {
-	(void)index;
 	buf_put(arg, p, n);
 	return n == 3 ? mesh_fail(err, MESH_E_CONFLICT, "refused") : 0;
 }
@@ -159,11 +152,10 @@ static struct raft_seed *open_seed(struct buf *text)
 	return s;
 }
 
-static void a_log_begins_anew(void **state)
+static void a_log_begins_anew(void **)
 {
 	struct wal_content c;
 	struct buf text = { 0 }, data = { 0 };
-	(void)state;
 	struct wal *w = open_log(&c);
 	put(w, 1, 1, RAFT_NOOP, "");
 	put(w, 2, 3, RAFT_COMMAND, "a");
@@ -194,11 +186,10 @@ static void a_log_begins_anew(void **state)
 }
 
 /* The power goes between the snapshot and the log's reset: what follows is read all the same. */
-static void a_crash_leaves_a_log_that_goes_on(void **state)
+static void a_crash_leaves_a_log_that_goes_on(void **)
 {
 	struct wal_content c;
 	struct buf text = { 0 };
-	(void)state;
 	struct wal *w = open_log(&c);
 	put(w, 1, 1, RAFT_COMMAND, "a");
 	put(w, 2, 1, RAFT_COMMAND, "b");
@@ -218,11 +209,10 @@ static void a_crash_leaves_a_log_that_goes_on(void **state)
 	buf_fini(&text);
 }
 
-static void an_empty_directory_gets_a_log(void **state)
+static void an_empty_directory_gets_a_log(void **)
 {
 	struct wal_content c;
 	struct buf text = { 0 }, data = { 0 };
-	(void)state;
 	struct raft_seed *s = open_seed(&text);
 	assert_int_equal(raft_seed_index(s), 0);
 	buf_puts(&data, "all");

@@ -12,18 +12,16 @@
 
 static struct cluster old, new, newer;
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	cluster_make(&old, 1);
 	cluster_make(&new, 2);
 	cluster_make(&newer, 3);
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	cluster_fini(&old);
 	cluster_fini(&new);
 	cluster_fini(&newer);
@@ -42,11 +40,10 @@ static void expect_roots(const struct md_cluster *c, const struct cluster *const
 }
 #define EXPECT_ROOTS(c, ...) expect_roots((c), (const struct cluster *const[]){ __VA_ARGS__, NULL })
 
-static void the_last_wish_counts(void **state)
+static void the_last_wish_counts(void **)
 {
 	struct md_cluster c = { 0 };
 	struct mesh_err err = { 0 };
-	(void)state;
 	bytes_set(&c.root_cert, old.cert.p, old.cert.n);
 	bytes_set(&c.root_key, old.key.p, old.key.n);
 	assert_int_equal(roots_begin(&c, &new.cert, &new.key, &err), 0);
@@ -67,13 +64,12 @@ static void the_last_wish_counts(void **state)
 	sch_clear(&md_cluster_schema, &c);
 }
 
-static void too_many_wait(void **state)
+static void too_many_wait(void **)
 {
 	struct md_cluster c = { 0 };
 	struct mesh_err err = { 0 };
 	struct buf three = { 0 };
 	struct bytes cert = { 0 }, key = { 0 };
-	(void)state;
 	buf_put(&three, old.cert.p, old.cert.n);
 	buf_put(&three, new.cert.p, new.cert.n);
 	buf_put(&three, newer.cert.p, newer.cert.n);
@@ -116,9 +112,8 @@ static void cluster_is(bool rotating, const char *issuer, const char *next_key)
 	commit_tx(store, tx);
 }
 
-static void every_node_is_waited_for(void **state)
+static void every_node_is_waited_for(void **)
 {
-	(void)state;
 	store = store_new();
 	assert_int_equal(roots_step(store, "old"), ROOTS_WAIT);
 	cluster_is(false, "old", "");
@@ -168,14 +163,13 @@ static char *pem_of_key(const struct bytes *key)
 	return buf_take_str(&out);
 }
 
-static void own_root(void **state)
+static void own_root(void **)
 {
 	struct mesh_err err = { 0 };
 	struct bytes cert = { 0 }, key = { 0 };
 	int64_t now = clock_wall_ns();
 	char *pem = ca_pem_of(&new.cert), *other = ca_pem_of(&old.cert), *two = xasprintf("%s%s", pem, other);
 	char dir[] = "/tmp/mesh-test-roots-XXXXXX", text[4096] = "";
-	(void)state;
 	/* A key as PEM, from where nodes keep theirs. */
 	struct ca_issue what = issue_for(&new, true);
 	struct net_identity *id = identity_of(&new, &what);

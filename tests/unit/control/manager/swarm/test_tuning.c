@@ -16,10 +16,9 @@ static void assert_usual(const struct md_cluster_spec *s)
 	assert_int_equal(t.keep_snapshots, 0);
 }
 
-static void test_defaults(void **state)
+static void test_defaults(void **)
 {
 	struct md_cluster_spec s = { 0 };
-	(void)state;
 	assert_usual(NULL);
 	assert_int_equal(tuning_check(&s, NULL, NULL), 0);
 	md_cluster_spec_defaults(&s);
@@ -27,11 +26,10 @@ static void test_defaults(void **state)
 	sch_clear(&md_cluster_spec_schema, &s);
 }
 
-static void test_chosen_numbers(void **state)
+static void test_chosen_numbers(void **)
 {
 	struct md_cluster_spec s = { .raft = { 50, { true, 2 }, 7, 30, 3 } };
 	struct raft_tuning t = tuning_raft(&s);
-	(void)state;
 	assert_int_equal(tuning_check(&s, NULL, NULL), 0);
 	assert_int_equal(t.election_ms, 1500);
 	assert_int_equal(t.heartbeat_ms, 150);
@@ -44,7 +42,7 @@ static void test_chosen_numbers(void **state)
 }
 
 /* An earlier release may have stored them: then they count as the default, and do not stand in the way of other changes. */
-static void test_numbers_that_would_break_the_cluster(void **state)
+static void test_numbers_that_would_break_the_cluster(void **)
 {
 	static const struct md_cluster_spec bad[] = {
 		{ .raft.election_tick = 1 },
@@ -55,7 +53,6 @@ static void test_numbers_that_would_break_the_cluster(void **state)
 		{ .raft = { .election_tick = 20, .heartbeat_tick = INT64_MAX } },
 		{ .raft.keep_old_snapshots = { true, UINT64_MAX } },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
 		assert_int_equal(tuning_check(&bad[i], NULL, NULL), MESH_E_INVALID);
 		assert_int_equal(tuning_check(&bad[i], &bad[i], NULL), 0);

@@ -31,10 +31,9 @@ static int parse(const char *config, const char *name, const char *value)
 	return options_parse(&o, name ? 5 : 3, argv, &err);
 }
 
-static void the_first_source_counts(void **state)
+static void the_first_source_counts(void **)
 {
 	const char *const file = "# a comment\n\n runtime = runc \r\nflows=2000\nlabel = zone=a\nlabel = disk=s s d\n";
-	(void)state;
 	assert_int_equal(parse(file, NULL, NULL), 0);
 	assert_string_equal(o.runtime, "runc");
 	assert_string_equal(o.state, "/var/lib/mesh");
@@ -59,9 +58,8 @@ static void the_first_source_counts(void **state)
 	unsetenv("MESHD_RUNTIME");
 }
 
-static void mistakes_say_where(void **state)
+static void mistakes_say_where(void **)
 {
-	(void)state;
 	assert_int_equal(parse("flows = 2000\nflow = 3\n", NULL, NULL), MESH_E_USAGE);
 	assert_non_null(strstr(err.msg, ", line 2: there is no option 'flow'"));
 	assert_int_equal(parse("xdp\n", NULL, NULL), MESH_E_USAGE);
@@ -75,7 +73,7 @@ static void mistakes_say_where(void **state)
 	unsetenv("MESHD_LOG_LEVEL");
 }
 
-static void quotes_and_comments_are_no_part_of_a_value(void **state)
+static void quotes_and_comments_are_no_part_of_a_value(void **)
 {
 	static const char *const rows[][2] = {
 		{ "hostname = \"n 1\"\n", "n 1" },
@@ -94,7 +92,6 @@ static void quotes_and_comments_are_no_part_of_a_value(void **state)
 		{ "# one file\n\xef\xbb\xbfhostname\xc2\xa0=\xc2\xa0n1\xc2\xa0\n", "n1" },
 		{ "# K\xf6ln, in Latin-1\rhostname = n1\r", "n1" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		if (parse(rows[i][0], NULL, NULL))
 			fail_msg("%s: %s", rows[i][0], err.msg);
@@ -102,11 +99,10 @@ static void quotes_and_comments_are_no_part_of_a_value(void **state)
 	}
 }
 
-static void utf16_is_read_and_nul_refused(void **state)
+static void utf16_is_read_and_nul_refused(void **)
 {
 	static const char wide[] = "\xff\xfen\0a\0m\0e\0=\0\xe4\0\r\0\n", cut[] = "xdp = on\n\0\0\0";
 	char *argv[] = { (char *)(uintptr_t)"meshd", (char *)(uintptr_t)"--config", path, NULL };
-	(void)state;
 	forget();
 	assert_int_equal(fs_write(path, wide, sizeof(wide), 0600, FS_CACHED, &err), 0);
 	assert_int_equal(options_parse(&o, 3, argv, &err), 0);
@@ -116,11 +112,10 @@ static void utf16_is_read_and_nul_refused(void **state)
 	assert_non_null(strstr(err.msg, ":2: a NUL character"));
 }
 
-static void limits_of_the_disk_have_units(void **state)
+static void limits_of_the_disk_have_units(void **)
 {
 	static const char *const bad[] = { "min-free = 10\n", "min-free = 100%\n", "min-free = -1GB\n",
 		                           "min-free = GB\n", "keep-images = 0\n", "keep-images = 7\n" };
-	(void)state;
 	assert_int_equal(parse("", NULL, NULL), 0);
 	assert_true(!o.min_free.given && o.keep_images_ns == INT64_C(168) * 3600 * 1000000000);
 	assert_int_equal(parse("min-free = 10%\nkeep-images = forever\n", NULL, NULL), 0);
@@ -131,9 +126,8 @@ static void limits_of_the_disk_have_units(void **state)
 		assert_int_equal(parse(bad[i], NULL, NULL), MESH_E_USAGE);
 }
 
-static void acme_is_public_unless_it_is_switched_off(void **state)
+static void acme_is_public_unless_it_is_switched_off(void **)
 {
-	(void)state;
 	assert_int_equal(parse("", NULL, NULL), 0);
 	assert_true(o.public_acme && !o.acme_dns_program);
 	assert_int_equal(parse("public-acme = off\n", NULL, NULL), 0);
@@ -142,7 +136,7 @@ static void acme_is_public_unless_it_is_switched_off(void **state)
 	assert_int_equal(parse("acme-dns-program = hook\n", NULL, NULL), MESH_E_USAGE);
 }
 
-static void mirrors_are_urls(void **state)
+static void mirrors_are_urls(void **)
 {
 	static const char *const bad[] = { "registry-mirror = mirror.example.com\n",
 		                           "registry-mirror = https://\n",
@@ -150,7 +144,6 @@ static void mirrors_are_urls(void **state)
 		                           "registry-mirror = https://m/?a\n",
 		                           "registry-mirror = https:///m\n",
 		                           "registry-mirror = https://a:b@m\n" };
-	(void)state;
 	assert_int_equal(parse("registry-mirror = https://m.example.com/\nregistry-mirror = http://[::1]:5000/hub\n",
 	                       NULL, NULL),
 	                 0);
@@ -162,7 +155,7 @@ static void mirrors_are_urls(void **state)
 		assert_int_equal(parse(bad[i], NULL, NULL), MESH_E_USAGE);
 }
 
-static void doubtful_values_are_refused(void **state)
+static void doubtful_values_are_refused(void **)
 {
 	static const char *const rows[][2] = {
 		{ "state = \"/srv/mesh\n", "line 1: \"/srv/mesh: the quote is not closed" },
@@ -171,7 +164,6 @@ static void doubtful_values_are_refused(void **state)
 		{ "state = \xe2\x80\x9c/srv/mesh\xe2\x80\x9d\n", "these quotes are typographic" },
 		{ "state = # /srv/mesh\n", "state has no value" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		assert_int_equal(parse(rows[i][0], NULL, NULL), MESH_E_USAGE);
 		if (!strstr(err.msg, rows[i][1]))
@@ -187,12 +179,11 @@ static void put_file(const char *dir, const char *name)
 }
 
 /* Version 0.1.0 kept the state under the name with its quotes or its comment. */
-static void a_node_keeps_the_state_that_it_ran_with(void **state)
+static void a_node_keeps_the_state_that_it_ran_with(void **)
 {
 	static const char *const around[][2] = { { "\"", "\"" }, { "", "  # the big disk" } };
 	char top[] = "/tmp/test_options.XXXXXX";
 	CLEAN_FREE char *was = getcwd(NULL, 0);
-	(void)state;
 	assert_int_equal(chdir(mkdtemp(top)), 0);
 	for (size_t i = 0; i < ARRAY_SIZE(around); i++) {
 		CLEAN_FREE char *meant = xasprintf("%s/%zu", top, i);
@@ -215,10 +206,9 @@ static void a_node_keeps_the_state_that_it_ran_with(void **state)
 	fs_remove_tree(top);
 }
 
-static void a_named_file_must_be_there(void **state)
+static void a_named_file_must_be_there(void **)
 {
 	char *argv[] = { (char *)(uintptr_t)"meshd", (char *)(uintptr_t)"--config=/nonexistent/x", NULL };
-	(void)state;
 	forget();
 	assert_int_equal(options_parse(&o, 2, argv, &err), -ENOENT);
 	setenv("MESHD_CONFIG", "", 1);
@@ -227,10 +217,9 @@ static void a_named_file_must_be_there(void **state)
 }
 
 /* Every option is in the example, and what it shows as a default is valid. */
-static void the_example_is_a_configuration(void **state)
+static void the_example_is_a_configuration(void **)
 {
 	struct buf text = { 0 };
-	(void)state;
 	options_example(&text);
 	assert_int_equal(parse(buf_str(&text), NULL, NULL), 0);
 	for (size_t i = 1; i < OPTION_ROWS; i++) {
@@ -246,16 +235,14 @@ static void the_example_is_a_configuration(void **state)
 	buf_fini(&text);
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	int fd = mkstemp(path);
 	return fd < 0 || close(fd);
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	forget();
 	return unlink(path);
 }

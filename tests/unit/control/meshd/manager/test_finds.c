@@ -20,12 +20,11 @@ static struct find_holder holder(unsigned number, const char *id, bool manager)
 	return h;
 }
 
-static void only_a_managers_word_counts_for_a_name(void **state)
+static void only_a_managers_word_counts_for_a_name(void **)
 {
 	const struct find_holder h[] = { holder(1, ID_TWO, false), holder(2, ID_ONE, true), holder(3, ID_ONE, false),
 		                         holder(4, "", false) };
 	struct wire_found found = { 0 };
-	(void)state;
 	finds_choose(h, 4, false, &h[2].node, 0, &found);
 	assert_string_equal(found.id, ID_ONE);
 	assert_int_equal(found.nodes.n, 1); /* neither node1, which has another image, nor the asker */
@@ -43,11 +42,10 @@ static void only_a_managers_word_counts_for_a_name(void **state)
 	strs_clear(&found.nodes);
 }
 
-static void the_asker_learns_where_the_original_is(void **state)
+static void the_asker_learns_where_the_original_is(void **)
 {
 	struct find_holder h[] = { holder(1, ID_ONE, false), holder(2, ID_ONE, false), holder(3, "", false) };
 	struct wire_found found = { 0 };
-	(void)state;
 	h[0].origin = holder(9, "", false).node;
 	finds_choose(h, 1, true, &h[2].node, 0, &found);
 	assert_string_equal(found.origin.s, "node9");
@@ -101,10 +99,9 @@ static void spread(unsigned nodes, uint64_t seed, unsigned *rounds, unsigned *mo
 	free(has);
 }
 
-static void a_hundred_nodes_do_not_all_ask_the_same_one(void **state)
+static void a_hundred_nodes_do_not_all_ask_the_same_one(void **)
 {
 	unsigned rounds, most;
-	(void)state;
 	for (uint64_t seed = 1; seed <= 50; seed++) {
 		spread(100, seed, &rounds, &most);
 		/* At best 4 rounds, as the number of nodes that have it grows from 1 to 4, 16, 64, 256. */

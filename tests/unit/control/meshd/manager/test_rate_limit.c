@@ -11,11 +11,10 @@ static unsigned taken(struct rate_limit *r, unsigned weight, size_t bytes, int64
 	return n;
 }
 
-static void many_at_once_then_fewer(void **state)
+static void many_at_once_then_fewer(void **)
 {
 	struct rate_limit r = { 0 };
 	int64_t now = 5 * NS_PER_SEC;
-	(void)state;
 	assert_int_equal(taken(&r, 1, 0, now), RATE_LIMIT_MESSAGES);
 	assert_int_equal(taken(&r, 1, 0, now), 0);
 	assert_int_equal(taken(&r, 1, 0, now + NS_PER_SEC), RATE_LIMIT_MESSAGES_S);
@@ -25,10 +24,9 @@ static void many_at_once_then_fewer(void **state)
 	assert_int_equal(taken(&r, 1, 0, now + 3600 * NS_PER_SEC), RATE_LIMIT_MESSAGES);
 }
 
-static void bytes_count_too(void **state)
+static void bytes_count_too(void **)
 {
 	struct rate_limit r = { 0 };
-	(void)state;
 	unsigned n = taken(&r, 1, 16u << 20, 0);
 	assert_true(n == 3 || n == 4);
 	assert_int_equal(taken(&r, 0, 16u << 20, 0), 0);

@@ -4,9 +4,8 @@
 #include "control/meshd/node/address.h"
 #include "tests/support/test.h"
 
-static void test_forms(void **state)
+static void test_forms(void **)
 {
-	(void)state;
 	static const struct {
 		const char *in;
 		bool local;

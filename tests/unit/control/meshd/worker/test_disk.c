@@ -14,9 +14,8 @@ static struct disk_verdict assess(uint64_t bytes, uint64_t free, const struct mi
 	return disk_assess(&(struct disk_usage){ bytes, free, free }, min, was);
 }
 
-static void the_limit_follows_the_size_of_the_disk(void **state)
+static void the_limit_follows_the_size_of_the_disk(void **)
 {
-	(void)state;
 	assert_int_equal(assess(20 * GB, 1001 * MB, &automatic, MD_DISK_OK).state, MD_DISK_OK);
 	assert_int_equal(assess(20 * GB, 1001 * MB, &automatic, MD_DISK_OK).room, MB);
 	assert_int_equal(assess(20 * GB, 999 * MB, &automatic, MD_DISK_OK).state, MD_DISK_NEARLY_FULL);
@@ -30,9 +29,8 @@ static void the_limit_follows_the_size_of_the_disk(void **state)
 	assert_false(assess(20 * GB, 999 * MB, &automatic, MD_DISK_OK).exhausted);
 }
 
-static void a_disk_at_the_limit_does_not_flap(void **state)
+static void a_disk_at_the_limit_does_not_flap(void **)
 {
-	(void)state;
 	assert_int_equal(assess(20 * GB, 1300 * MB, &automatic, MD_DISK_NEARLY_FULL).state, MD_DISK_NEARLY_FULL);
 	assert_int_equal(assess(20 * GB, 1300 * MB, &automatic, MD_DISK_NEARLY_FULL).room, 0);
 	assert_int_equal(assess(20 * GB, 1500 * MB, &automatic, MD_DISK_NEARLY_FULL).state, MD_DISK_OK);
@@ -40,16 +38,14 @@ static void a_disk_at_the_limit_does_not_flap(void **state)
 	assert_int_equal(assess(20 * GB, 40 * MB, &automatic, MD_DISK_FULL).state, MD_DISK_NEARLY_FULL);
 }
 
-static void images_go_before_tasks_are_refused(void **state)
+static void images_go_before_tasks_are_refused(void **)
 {
-	(void)state;
 	assert_int_equal(assess(20 * GB, 3 * GB, &automatic, MD_DISK_OK).wanted, 0);
 	assert_int_equal(assess(20 * GB, 2 * GB, &automatic, MD_DISK_OK).wanted, GB);
 }
 
-static void a_disk_is_filling_before_it_refuses_tasks(void **state)
+static void a_disk_is_filling_before_it_refuses_tasks(void **)
 {
-	(void)state;
 	assert_false(assess(20 * GB, 2001 * MB, &automatic, MD_DISK_OK).filling);
 	assert_true(assess(20 * GB, 1999 * MB, &automatic, MD_DISK_OK).filling);
 	assert_false(assess(4000 * GB, 11 * GB, &automatic, MD_DISK_OK).filling);
@@ -59,11 +55,10 @@ static void a_disk_is_filling_before_it_refuses_tasks(void **state)
 	assert_true(v.state == MD_DISK_OK && v.filling && v.by_inodes);
 }
 
-static void inodes_count_too(void **state)
+static void inodes_count_too(void **)
 {
 	struct disk_usage u = { 20 * GB, 10 * GB, 10 * GB, 1000000, 100000 };
 	struct disk_verdict v = disk_assess(&u, &automatic, MD_DISK_OK);
-	(void)state;
 	assert_true(v.state == MD_DISK_OK && v.wanted == UINT64_MAX);
 	u.inodes_free = 40000;
 	v = disk_assess(&u, &automatic, MD_DISK_OK);
@@ -75,10 +70,9 @@ static void inodes_count_too(void **state)
 	assert_true(v.state == MD_DISK_FULL && v.by_inodes);
 }
 
-static void the_user_sets_the_limit(void **state)
+static void the_user_sets_the_limit(void **)
 {
 	const struct min_free tenth = { true, 10 }, size = { true, 0, 100 * MB }, off = { true };
-	(void)state;
 	assert_int_equal(assess(4000 * GB, 399 * GB, &tenth, MD_DISK_OK).state, MD_DISK_NEARLY_FULL);
 	assert_int_equal(assess(20 * GB, 101 * MB, &size, MD_DISK_OK).state, MD_DISK_OK);
 	assert_int_equal(assess(20 * GB, 0, &off, MD_DISK_OK).state, MD_DISK_OK);
@@ -86,10 +80,9 @@ static void the_user_sets_the_limit(void **state)
 	assert_int_equal(assess(0, 0, &automatic, MD_DISK_OK).state, MD_DISK_OK); /* ramfs has no size */
 }
 
-static void sizes_have_three_digits(void **state)
+static void sizes_have_three_digits(void **)
 {
 	char text[16];
-	(void)state;
 	assert_string_equal(disk_size_format(0, text), "0B");
 	assert_string_equal(disk_size_format(999999, text), "1MB");
 	assert_string_equal(disk_size_format(1540 * MB, text), "1.54GB");

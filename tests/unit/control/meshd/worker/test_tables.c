@@ -3,7 +3,7 @@
 #include "control/meshd/worker/tables.h"
 #include "tests/support/test.h"
 
-static void a_table_warns_from_four_fifths_on(void **state)
+static void a_table_warns_from_four_fifths_on(void **)
 {
 	const struct dp_fills fills = { { { "vips", 799, 1000 },
 		                          { "flows", 800, 1000, .service = "broker" },
@@ -11,7 +11,6 @@ static void a_table_warns_from_four_fifths_on(void **state)
 		                          { "later", 9, 10 } },
 		                        4 };
 	CLEAN_FINDINGS struct findings out = { 0 };
-	(void)state;
 
 	tables_assess(&fills, &out);
 	assert_int_equal(out.n, 3);
@@ -26,11 +25,10 @@ static void a_table_warns_from_four_fifths_on(void **state)
 	assert_non_null(strstr(out.v[2].text, "the table later"));
 }
 
-static void a_table_without_a_limit_never_warns(void **state)
+static void a_table_without_a_limit_never_warns(void **)
 {
 	const struct dp_fills fills = { { { "conntrack", 0, 0 }, { "conntrack", 500, 0 } }, 2 };
 	CLEAN_FINDINGS struct findings out = { 0 };
-	(void)state;
 
 	tables_assess(&fills, &out);
 	assert_int_equal(out.n, 0);

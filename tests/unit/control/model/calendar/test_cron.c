@@ -21,7 +21,7 @@ static int64_t sec(const char *text)
 }
 
 /* The instants after from, as RFC 3339. */
-static void test_next(void **state)
+static void test_next(void **)
 {
 	static const struct {
 		const char *cron, *zone, *from, *next[4];
@@ -84,7 +84,6 @@ static void test_next(void **state)
 		{ "45 1 * * *", LORD_HOWE, "2026-04-04T00:00:00Z", { "2026-04-04T14:45:00Z", "2026-04-05T15:15:00Z" } },
 		{ "30 1 * * *", IRELAND, "2026-03-28T12:00:00Z", { "2026-03-29T01:00:00Z", "2026-03-30T00:30:00Z" } },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct cron c;
 		struct mesh_err err = { 0 };
@@ -103,7 +102,7 @@ static void test_next(void **state)
 	}
 }
 
-static void test_refused(void **state)
+static void test_refused(void **)
 {
 	static const struct {
 		const char *cron, *says;
@@ -134,7 +133,6 @@ static void test_refused(void **state)
 		{ "@every 5m", "every 5 minutes is */5" },
 		{ "@reboot", "none of @yearly" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct cron c;
 		struct mesh_err err = { 0 };
@@ -145,13 +143,12 @@ static void test_refused(void **state)
 }
 
 /* Compares with a search minute by minute, for random expressions, zones and times. */
-static void test_naive_twin(void **state)
+static void test_naive_twin(void **)
 {
 	static const char *const zones[] = { "UTC0", BERLIN, NEW_YORK, LORD_HOWE, IRELAND, "<+0545>-5:45" };
 	static const char *const exprs[] = { "*/7 * * * *",    "5 */3 * * *",   "0,30 1-4 * * *", "17 2 */2 * *",
 		                             "0 0 1,15 * mon", "45 23 * * sun", "1 1 1 * *" };
 	struct mesh_rng rng;
-	(void)state;
 	mesh_rng_seed(&rng, 7);
 	for (int n = 0; n < 400; n++) {
 		struct cron c;
@@ -183,7 +180,7 @@ static void test_naive_twin(void **state)
 }
 
 /* The C library reads the same files. */
-static void test_files(void **state)
+static void test_files(void **)
 {
 	static const char *const names[] = { "Europe/Berlin",  "America/New_York",    "Africa/Casablanca",
 		                             "Asia/Kathmandu", "Australia/Lord_Howe", "Europe/Dublin",
@@ -191,7 +188,6 @@ static void test_files(void **state)
 	struct mesh_rng rng;
 	struct mesh_err err = { 0 };
 	struct zone *z;
-	(void)state;
 	assert_int_equal(zone_load("UTC", &z, NULL), 0);
 	assert_int_equal(zone_offset(z, 1790000000), 0);
 	zone_free(z);

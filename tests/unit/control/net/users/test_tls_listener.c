@@ -26,9 +26,8 @@ static uint16_t port; /* another one for each process: tests may run beside each
 
 /* ---- the server: sends everything back ---- */
 
-static void on_alloc(uv_handle_t *h, size_t n, uv_buf_t *out)
+static void on_alloc(uv_handle_t *, size_t n, uv_buf_t *out)
 {
-	(void)h;
 	*out = uv_buf_init(xcalloc(1, n), (unsigned)n);
 }
 
@@ -38,16 +37,14 @@ static void on_gone(uv_handle_t *h)
 	free(h);
 }
 
-static void on_end(uv_shutdown_t *s, int status)
+static void on_end(uv_shutdown_t *s, int)
 {
-	(void)status;
 	uv_close((uv_handle_t *)s->handle, on_gone);
 	free(s);
 }
 
-static void on_sent(uv_write_t *w, int status)
+static void on_sent(uv_write_t *w, int)
 {
-	(void)status;
 	free(w->data);
 	free(w);
 }
@@ -70,16 +67,14 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 	}
 }
 
-static const struct md_cluster *the_cluster(void *arg)
+static const struct md_cluster *the_cluster(void *)
 {
-	(void)arg;
 	return &blue;
 }
 
-static void enter(void *arg, int fd, const struct md_user *who)
+static void enter(void *, int fd, const struct md_user *who)
 {
 	uv_pipe_t *p = XNEW(uv_pipe_t);
-	(void)arg;
 	assert_string_equal(who->name, "anna");
 	entered++;
 	uv_pipe_init(&loop, p, 0);
@@ -198,21 +193,19 @@ static void add_anna(void)
 	bytes_set(&other, NULL, 0);
 }
 
-static void bytes_and_their_end_arrive(void **state)
+static void bytes_and_their_end_arrive(void **)
 {
 	struct client c = { 0 };
-	(void)state;
 	run(&c);
 	finish(&c);
 	assert_true(c.same);
 	assert_int_equal(c.got, BYTES);
 }
 
-static void strangers_reach_no_server(void **state)
+static void strangers_reach_no_server(void **)
 {
 	struct client no_cert = { .no_cert = true }, junk = { .junk = true };
 	unsigned before = entered;
-	(void)state;
 	run(&no_cert);
 	finish(&no_cert);
 	run(&junk);
@@ -221,10 +214,9 @@ static void strangers_reach_no_server(void **state)
 	assert_int_equal(entered, before);
 }
 
-static void who_vanishes_is_gone(void **state)
+static void who_vanishes_is_gone(void **)
 {
 	struct client c = { .vanish = true };
-	(void)state;
 	run(&c);
 	finish(&c);
 }
@@ -234,11 +226,10 @@ static bool has_entered(void *arg)
 	return entered > *(unsigned *)arg;
 }
 
-static void removal_ends_connections(void **state)
+static void removal_ends_connections(void **)
 {
 	struct client c = { .wait = true };
 	unsigned before = entered;
-	(void)state;
 	run(&c);
 	run_until(&loop, has_entered, &before);
 	assert_true(users_remove(&blue, "anna"));
@@ -256,18 +247,16 @@ static void removal_ends_connections(void **state)
 #define ANSWER_BYTES (100u << 10)
 #define SMALL_BUFFER 4096
 
-static void shrink_send_buffer(uv_handle_t *h, void *arg)
+static void shrink_send_buffer(uv_handle_t *h, void *)
 {
 	int size = SMALL_BUFFER;
-	(void)arg;
 	if (h->type == UV_TCP && !uv_is_closing(h))
 		assert_int_equal(uv_send_buffer_size(h, &size), 0);
 }
 
-static void answer_and_close(void *arg, int fd, const struct md_user *who)
+static void answer_and_close(void *, int fd, const struct md_user *)
 {
 	static const uint8_t answer[ANSWER_BYTES];
-	(void)arg, (void)who;
 	uv_walk(&loop, shrink_send_buffer, NULL);
 	assert_int_equal(write(fd, answer, sizeof(answer)), sizeof(answer));
 	close(fd);
@@ -311,15 +300,13 @@ static size_t read_after_a_pause(uint64_t pause_ms, bool end_input)
 	return r.got;
 }
 
-static void a_client_that_pauses_gets_the_whole_answer(void **state)
+static void a_client_that_pauses_gets_the_whole_answer(void **)
 {
-	(void)state;
 	assert_int_equal(read_after_a_pause(5500, false), ANSWER_BYTES); /* longer than the listener lingers */
 }
 
-static void a_client_that_ends_its_input_late_gets_the_whole_answer(void **state)
+static void a_client_that_ends_its_input_late_gets_the_whole_answer(void **)
 {
-	(void)state;
 	assert_int_equal(read_after_a_pause(100, true), ANSWER_BYTES);
 }
 

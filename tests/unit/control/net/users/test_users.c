@@ -26,10 +26,9 @@ static struct bytes public_key(struct bytes *cert)
 	return out;
 }
 
-static int setup(void **state)
+static int setup(void **)
 {
 	struct bytes cert = { 0 };
-	(void)state;
 	now = clock_wall_ns();
 	cluster_make(&root, 1);
 	mesh_id_set(blue.meta.id, root.id.s);
@@ -41,9 +40,8 @@ static int setup(void **state)
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	sch_clear(&md_cluster_schema, &blue);
 	bytes_set(&key_a, NULL, 0);
 	bytes_set(&key_b, NULL, 0);
@@ -72,12 +70,11 @@ static int find(const struct bytes *cert, int64_t at, const struct md_user **who
 	return rc ? rc : users_find(&blue, &key, streq(info.ou, "mesh-person") ? info.cn : "", at, who, err);
 }
 
-static void a_user_has_one_certificate(void **state)
+static void a_user_has_one_certificate(void **)
 {
 	const struct md_user *who;
 	struct mesh_err err;
 	struct bytes old = add("anna", &key_a, false), guest = add("guest", &key_b, true);
-	(void)state;
 	assert_int_equal(find(&old, now, &who, &err), 0);
 	assert_string_equal(who->name, "anna");
 	assert_false(who->read_only);
@@ -104,14 +101,13 @@ static void a_user_has_one_certificate(void **state)
 		bytes_set(all[i], NULL, 0);
 }
 
-static void nodes_and_users_are_not_mixed_up(void **state)
+static void nodes_and_users_are_not_mixed_up(void **)
 {
 	const struct md_user *who;
 	struct mesh_err err = { 0 };
 	struct net_peer peer;
 	struct x509_trust *trust;
 	struct bytes node = { 0 }, key = public_key(&node), user = add("anna", &key_a, false);
-	(void)state;
 	assert_int_equal(find(&node, now, &who, &err), MESH_E_FORBIDDEN);
 	assert_string_equal(err.msg, "the certificate is not one of a user (meshctl user add)");
 
@@ -126,7 +122,7 @@ static void nodes_and_users_are_not_mixed_up(void **state)
 	bytes_set(&user, NULL, 0);
 }
 
-static void what_is_refused(void **state)
+static void what_is_refused(void **)
 {
 	char long_name[70];
 	struct bytes junk = { (uint8_t *)(uintptr_t)"junk", 4 }, cert = { 0 }, none = { 0 };
@@ -146,7 +142,6 @@ static void what_is_refused(void **state)
 		{ .name = "a", .key = &key_a, .valid_ns = INT64_MAX },
 		{ .name = "a", .key = &key_a, .valid_ns = -HOUR },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
 		struct md_cluster copy;
 		sch_copy(&md_cluster_schema, &copy, &blue);
@@ -156,7 +151,7 @@ static void what_is_refused(void **state)
 	bytes_set(&cert, NULL, 0);
 }
 
-static void where_it_listens(void **state)
+static void where_it_listens(void **)
 {
 	static const struct {
 		const char *url, *error;
@@ -176,7 +171,6 @@ static void where_it_listens(void **state)
 		{ "0.0.0.0:2376", "must be tcp://ADDR:PORT", false },
 		{ "", "must be tcp://ADDR:PORT", false },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(t); i++) {
 		struct sockaddr_storage ss;
 		struct mesh_err err = { 0 };

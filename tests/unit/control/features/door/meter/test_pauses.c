@@ -11,19 +11,17 @@
 static struct door_pauses pauses;
 static int64_t now;
 
-static int setup(void **state)
+static int setup(void **)
 {
 	CLEAN_MAP struct map services = { 0 };
-	(void)state;
 	map_put(&services, SERVICE, NULL);
 	pauses_follow(&pauses, &services);
 	now = 0;
 	return 0;
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	pauses_fini(&pauses);
 	return 0;
 }
@@ -36,10 +34,9 @@ static void answer(char task, uint32_t code, uint32_t ms, int times)
 		pauses_count(&pauses, &l, now);
 }
 
-static void add_name(void *arg, const char *service, const char *task)
+static void add_name(void *arg, const char *, const char *task)
 {
 	char *names = arg;
-	(void)service;
 	names[strlen(names)] = task[0];
 }
 
@@ -82,10 +79,9 @@ static int seconds_of_pause(void)
 	return seconds;
 }
 
-static void each_failed_trial_doubles_the_pause(void **state)
+static void each_failed_trial_doubles_the_pause(void **)
 {
 	static const int lengths[] = { 5, 10, 20, 20 };
-	(void)state;
 	pause_d("abc");
 	for (size_t i = 0; i < ARRAY_SIZE(lengths); i++) {
 		assert_int_equal(seconds_of_pause(), lengths[i]);
@@ -95,9 +91,8 @@ static void each_failed_trial_doubles_the_pause(void **state)
 	}
 }
 
-static void one_fast_answer_ends_a_trial(void **state)
+static void one_fast_answer_ends_a_trial(void **)
 {
-	(void)state;
 	pause_d("abc");
 	seconds_of_pause();
 	answer('d', 200, FAST_MS, 1);
@@ -107,9 +102,8 @@ static void one_fast_answer_ends_a_trial(void **state)
 	assert_int_equal(seconds_of_pause(), 5);
 }
 
-static void a_pause_needs_five_slow_answers_in_a_row(void **state)
+static void a_pause_needs_five_slow_answers_in_a_row(void **)
 {
-	(void)state;
 	for (int i = 0; i < 10; i++) {
 		answer('d', 200, FAST_MS, 1);
 		for (int k = 0; k < 4; k++) {
@@ -123,9 +117,8 @@ static void a_pause_needs_five_slow_answers_in_a_row(void **state)
 	assert_string_equal(paused(), "d");
 }
 
-static void small_differences_pause_nobody(void **state)
+static void small_differences_pause_nobody(void **)
 {
-	(void)state;
 	for (int i = 0; i < 20; i++) {
 		answer('d', 200, 3 * FAST_MS, 4);
 		run(1, "abc", "");
@@ -139,9 +132,8 @@ static void small_differences_pause_nobody(void **state)
 	}
 }
 
-static void half_of_the_tasks_stay(void **state)
+static void half_of_the_tasks_stay(void **)
 {
-	(void)state;
 	run(10, "abcd", "");
 	for (int i = 0; i < 10; i++) {
 		answer('a', 200, FAST_MS, 1);
@@ -155,9 +147,8 @@ static void half_of_the_tasks_stay(void **state)
 	}
 }
 
-static void nobody_is_paused_if_all_become_slow(void **state)
+static void nobody_is_paused_if_all_become_slow(void **)
 {
-	(void)state;
 	run(10, "abcd", "");
 	pauses.changed = false;
 	for (int i = 0; i < 20; i++) {
@@ -168,9 +159,8 @@ static void nobody_is_paused_if_all_become_slow(void **state)
 	assert_false(pauses.changed);
 }
 
-static void a_task_that_refuses_everything_is_not_fast(void **state)
+static void a_task_that_refuses_everything_is_not_fast(void **)
 {
-	(void)state;
 	for (int i = 0; i < 20; i++) {
 		answer('a', 404, 1, 10);
 		answer('b', 503, 1, 10);
@@ -179,9 +169,8 @@ static void a_task_that_refuses_everything_is_not_fast(void **state)
 	assert_false(pauses.changed);
 }
 
-static void late_answers_of_the_others_end_it_at_once(void **state)
+static void late_answers_of_the_others_end_it_at_once(void **)
 {
-	(void)state;
 	pause_d("abc");
 	answer('a', 200, 65, 20);
 	answer('a', 200, 66, 9);
@@ -196,9 +185,8 @@ static void late_answers_of_the_others_end_it_at_once(void **state)
 	assert_string_equal(paused(), "d");
 }
 
-static void failures_of_the_others_end_it_at_once(void **state)
+static void failures_of_the_others_end_it_at_once(void **)
 {
-	(void)state;
 	pause_d("abc");
 	for (int i = 0; i < 10; i++) {
 		answer('a', 503, 1, 1);
@@ -209,17 +197,15 @@ static void failures_of_the_others_end_it_at_once(void **state)
 	assert_string_equal(paused(), "");
 }
 
-static void silence_of_the_others_ends_it(void **state)
+static void silence_of_the_others_ends_it(void **)
 {
-	(void)state;
 	pause_d("a");
 	run(1, "", "");
 	assert_string_equal(paused(), "");
 }
 
-static void it_ends_with_the_label(void **state)
+static void it_ends_with_the_label(void **)
 {
-	(void)state;
 	pause_d("abc");
 	pauses.changed = false;
 	pauses_follow(&pauses, &(struct map){ 0 });

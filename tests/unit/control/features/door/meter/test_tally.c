@@ -58,7 +58,7 @@ static bool exports(const struct tally *t, const char *line)
 	return has;
 }
 
-static void lines(void **state)
+static void lines(void **)
 {
 	static const struct {
 		const char *text;
@@ -78,7 +78,6 @@ static void lines(void **state)
 		{ "1000 0 0 1 1 a b", -1 },
 		{ "Proxy http stopped (cumulated conns: FE: 8, BE: 0).", -1 },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct door_line l;
 		assert_int_equal(door_line_parse(rows[i].text, strlen(rows[i].text), &l), rows[i].code >= 0);
@@ -95,9 +94,8 @@ static const char some[] = "503 0 -1 -1 40000 shop.test " SHOP "\n200 0 0 2 2 sh
 			   "200 0 1 2 3 shop.test/api " SHOP "\n200 0 0 7 7 shop.test " CANARY "\n"
 			   "308 -1 -1 -1 0 shop.test http\n404 -1 -1 -1 0 - https\n";
 
-static void counts_wherever_a_read_ends(void **state)
+static void counts_wherever_a_read_ends(void **)
 {
-	(void)state;
 	for (size_t cut = 0; cut < sizeof(some); cut++) {
 		struct tally t = { 0 };
 		struct jw w = { 0 };
@@ -122,10 +120,9 @@ static void counts_wherever_a_read_ends(void **state)
 	}
 }
 
-static void metrics(void **state)
+static void metrics(void **)
 {
 	struct tally t = { 0 };
-	(void)state;
 	feed(&t, some); /* a restarted daemon that has no manager yet */
 	assert_true(exports(&t, "mesh_http_requests_total{name=\"shop.test\",service=\"" SHOP "\",code=\"200\"} 2\n"));
 	route(&t, true, SHOP, "shop.test", true);
@@ -139,11 +136,10 @@ static void metrics(void **state)
 	tally_fini(&t);
 }
 
-static void rows_end_with_their_routes(void **state)
+static void rows_end_with_their_routes(void **)
 {
 	struct tally t = { 0 };
 	struct wire_loads l = { 0 };
-	(void)state;
 	route(&t, true, SHOP, "shop.test", true);
 	feed(&t, some);
 	route(&t, true, SHOP, "shop.test", true); /* a new leader */
@@ -160,10 +156,9 @@ static void rows_end_with_their_routes(void **state)
 	tally_fini(&t);
 }
 
-static void memory_is_bounded_without_routes(void **state)
+static void memory_is_bounded_without_routes(void **)
 {
 	struct tally t = { 0 };
-	(void)state;
 	for (int i = 0; i < TALLY_ROWS_MAX + 7; i++) {
 		CLEAN_FREE char *line = xasprintf("200 -1 -1 -1 0 h%d.test x\n", i);
 		feed(&t, line);
@@ -190,11 +185,10 @@ static struct wire_loads look(struct tally *t, int64_t second, int requests)
 	return l;
 }
 
-static void rates_belong_to_the_service_that_answers(void **state)
+static void rates_belong_to_the_service_that_answers(void **)
 {
 	struct tally t = { 0 };
 	int64_t s = 1;
-	(void)state;
 	route(&t, true, SHOP, "shop.test", true);
 	assert_int_equal(look(&t, s++, 5000).requests.n, 0); /* these have waited for the daemon */
 	static const int requests[] = { 100, 100, 0 }, rates[] = { 100000, 100000, 50000 };
@@ -217,10 +211,9 @@ static void rates_belong_to_the_service_that_answers(void **state)
 	tally_fini(&t);
 }
 
-static void access_lines(void **state)
+static void access_lines(void **)
 {
 	struct tally t = { 0 };
-	(void)state;
 	route(&t, true, SHOP, "shop.test", false);
 	feed(&t, "200 0 0 1 1 shop.test " SHOP "\n");
 	feed(&t, "-1 0 0 -1 7 shop.test " SHOP " 192.0.2.1 0 0 :474554:2F22:322E30::C3A4:61:\n");
@@ -234,7 +227,7 @@ static void access_lines(void **state)
 	tally_fini(&t);
 }
 
-static void failures_count_until_a_success(void **state)
+static void failures_count_until_a_success(void **)
 {
 	static const struct {
 		const char *numbers;
@@ -248,7 +241,6 @@ static void failures_count_until_a_success(void **state)
 	};
 	CLEAN_STRS struct str_list services = { 0 };
 	struct tally t = { 0 };
-	(void)state;
 	strs_add(&services, SHOP);
 	feed(&t, "500 0 0 1 1 shop.test " CANARY "\n");
 	for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
@@ -264,7 +256,7 @@ static void failures_count_until_a_success(void **state)
 	tally_fini(&t);
 }
 
-static void a_line_names_its_task_and_the_status_of_grpc(void **state)
+static void a_line_names_its_task_and_the_status_of_grpc(void **)
 {
 	static const struct {
 		const char *end, *task;
@@ -280,7 +272,6 @@ static void a_line_names_its_task_and_the_status_of_grpc(void **state)
 		{ "/" GOOD "/17", GOOD, 2, true },
 		{ "/" GOOD "/-1", GOOD, 2, true },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		CLEAN_FREE char *text = xasprintf("200 0 0 1 1 @web " SHOP ".h2c%s", rows[i].end);
 		struct door_line l;
@@ -292,11 +283,10 @@ static void a_line_names_its_task_and_the_status_of_grpc(void **state)
 	}
 }
 
-static void callers_are_counted_apart_from_names(void **state)
+static void callers_are_counted_apart_from_names(void **)
 {
 	struct tally t = { 0 };
 	SCH_LOCAL(wire_loads, l);
-	(void)state;
 	route(&t, true, SHOP, "shop.test", false);
 	internal(&t, false, false);
 	tally_report(&t, NS_PER_SEC, &l);
@@ -318,11 +308,10 @@ static void callers_are_counted_apart_from_names(void **state)
 	tally_fini(&t);
 }
 
-static void callers_end_with_the_service_or_after_an_hour(void **state)
+static void callers_end_with_the_service_or_after_an_hour(void **)
 {
 	struct tally t = { 0 };
 	SCH_LOCAL(wire_loads, l);
-	(void)state;
 	internal(&t, true, false);
 	feed(&t, CALL("@web", GOOD, "-") "200 0 0 4 4 @web " CANARY "\n200 0 0 4 4 @web " GOOD "\n");
 	assert_int_equal(t.rows.count, 2);
@@ -334,14 +323,13 @@ static void callers_end_with_the_service_or_after_an_hour(void **state)
 	tally_fini(&t);
 }
 
-static void why_gets_the_last_minute_and_the_shares(void **state)
+static void why_gets_the_last_minute_and_the_shares(void **)
 {
 	static const char second[] = CALL("@web", GOOD, "-") CALL("@web", BAD, "14");
 	CLEAN_STRS struct str_list services = { 0 };
 	SCH_LOCAL(wire_loads, l);
 	SCH_LOCAL(why_record, r);
 	struct tally t = { 0 };
-	(void)state;
 	strs_add(&services, SHOP);
 	internal(&t, false, true);
 	for (int64_t s = 0; s < 100; s++) {
@@ -382,7 +370,7 @@ static struct why_requests after_rounds(const char *text, int64_t apart_s)
 
 #define REDIRECT(hop) "302 0 0 1 1 shop.test/>" hop " " SHOP "\n"
 
-static void redirects_fail_only_in_a_circle(void **state)
+static void redirects_fail_only_in_a_circle(void **)
 {
 	static const struct {
 		const char *text;
@@ -400,7 +388,6 @@ static void redirects_fail_only_in_a_circle(void **state)
 		{ REDIRECT("1>"), 1, 0 },
 		{ "200 0 0 1 1 shop.test " SHOP "\n" REDIRECT("1>2") REDIRECT("2>1"), 1, 0, true },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct why_requests r = after_rounds(rows[i].text, rows[i].apart_s);
 		assert_int_equal(r.failures, rows[i].failures);
@@ -411,7 +398,7 @@ static void redirects_fail_only_in_a_circle(void **state)
 
 #define ENDED(code, state) code " 0 0 1 1 shop.test " SHOP "/" GOOD ":10.0.0.1:80!" state "/-\n"
 
-static void a_success_is_whole_and_hides_no_failure(void **state)
+static void a_success_is_whole_and_hides_no_failure(void **)
 {
 	static const struct {
 		const char *text, *succeeded_by;
@@ -426,7 +413,6 @@ static void a_success_is_whole_and_hides_no_failure(void **state)
 		{ ENDED("500", "--") ENDED("500", "--") ENDED("200", "--"), GOOD, 0, 20, 10 },
 		{ ENDED("200", "--") ENDED("404", "--") ENDED("404", "--"), GOOD, 2 },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct why_requests r = after_rounds(rows[i].text, 1);
 		assert_string_equal(r.succeeded_by.s, rows[i].succeeded_by);
@@ -466,9 +452,8 @@ static bool fails_everywhere(const char *line)
 	return failed;
 }
 
-static void failed_has_one_meaning(void **state)
+static void failed_has_one_meaning(void **)
 {
-	(void)state;
 	assert_true(fails_everywhere(OF_BAD("500 0 0 1 1", "@web", "--/-")));
 	assert_true(fails_everywhere(OF_BAD("200 0 0 1 1", "@web", "--/13")));
 	assert_true(fails_everywhere(OF_BAD("-1 0 0 -1 2000", "@web", "CH/-")));
@@ -482,16 +467,14 @@ static void failed_has_one_meaning(void **state)
 }
 
 /* The proxy answers so when a login service does not. */
-static void an_error_before_any_task_is_a_failure(void **state)
+static void an_error_before_any_task_is_a_failure(void **)
 {
-	(void)state;
 	assert_int_equal(after_rounds("503 -1 -1 -1 1 shop.test " SHOP "\n", 1).failures, 10);
 	assert_int_equal(after_rounds("400 -1 -1 -1 1 shop.test " SHOP "\n", 1).failures, 0);
 }
 
-static void a_call_that_is_not_http_fails(void **state)
+static void a_call_that_is_not_http_fails(void **)
 {
-	(void)state;
 	struct why_requests r = after_rounds("400 -1 -1 -1 0 @web " SHOP ".i/-!PR/-\n", 1);
 	assert_int_equal(r.failures, 10);
 	assert_int_equal(r.code, DOOR_CODE_NOT_HTTP);
@@ -517,10 +500,9 @@ static bool is_paused_soon(struct tally *t, int64_t from_s)
 	return r.shares.n == 1 && r.shares.v[0].slow && streq(r.shares.v[0].task.s, BAD);
 }
 
-static void a_slow_task_is_paused_only_by_load(void **state)
+static void a_slow_task_is_paused_only_by_load(void **)
 {
 	struct tally t = { 0 };
-	(void)state;
 	internal(&t, false, true);
 	struct door_route *outer = map_get(&t.routes, DOOR_CALLER SHOP);
 	assert_false(is_paused_soon(&t, 10));

@@ -19,9 +19,8 @@ static const char *after(const char *signs)
 	return out;
 }
 
-static void only_an_idle_process_is_replaced_at_once(void **state)
+static void only_an_idle_process_is_replaced_at_once(void **)
 {
-	(void)state;
 	assert_string_equal(after("aiaxabaiia"), "++++++++R+");
 	assert_string_equal(after("abbibibbba"), "++???????+");
 	assert_string_equal(after("axxxa"), "++--+");
@@ -38,9 +37,8 @@ static unsigned replacements(enum door_sign sign, unsigned polls)
 	return n;
 }
 
-static void replacements_that_do_not_help_become_rare(void **state)
+static void replacements_that_do_not_help_become_rare(void **)
 {
-	(void)state;
 	assert_int_equal(replacements(DOOR_SIGN_BUSY, VERDICT_BUSY_POLLS - 1), 0);
 	assert_int_equal(replacements(DOOR_SIGN_BUSY, VERDICT_BUSY_POLLS), 1);
 	assert_int_equal(replacements(DOOR_SIGN_IDLE, 3600), 13);

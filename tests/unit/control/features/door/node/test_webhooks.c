@@ -20,15 +20,13 @@ static struct buf answer;
 static unsigned pushes;
 static bool leaderless;
 
-static const char *secret_of(void *arg, const char *stack)
+static const char *secret_of(void *, const char *stack)
 {
-	(void)arg;
 	return streq(stack, "shop") ? "Jefe" : NULL;
 }
 
-static bool pushed(void *arg, const char *stack)
+static bool pushed(void *, const char *stack)
 {
-	(void)arg;
 	pushes += !leaderless && streq(stack, "shop");
 	return !leaderless;
 }
@@ -36,15 +34,13 @@ static bool pushed(void *arg, const char *stack)
 static struct api the_api = { .ops = &(const struct api_ops){ .webhook_secret = secret_of, .pushed = pushed } };
 static struct api *api = &the_api;
 
-static int setup(void **state)
+static int setup(void **)
 {
-	(void)state;
 	return open_loop(NULL) || !mkdtemp(dir) || !(webhooks = door_webhooks_open(&loop, dir, &api));
 }
 
-static int teardown(void **state)
+static int teardown(void **)
 {
-	(void)state;
 	door_webhooks_close(webhooks);
 	fs_remove_tree(dir);
 	buf_fini(&answer);
@@ -67,7 +63,7 @@ static unsigned status_of(int fd)
 	return read_answer(fd, &answer);
 }
 
-static void only_a_signed_push_counts(void **state)
+static void only_a_signed_push_counts(void **)
 {
 	static const struct {
 		unsigned status;
@@ -89,7 +85,6 @@ static void only_a_signed_push_counts(void **state)
 		{ 413, POST "shop HTTP/1.1\r\ntransfer-encoding: chunked\r\n\r\n1\r\nx\r\n1000000\r\n" },
 		{ 0, POST "shop HTTP/1.1\r\n" SIGNED "content-length: 29\r\n\r\nwhat do ya want for nothing?" },
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
 		pushes = 0;
 		assert_int_equal(status_of(dial(all[i].request)), all[i].status);
@@ -97,10 +92,9 @@ static void only_a_signed_push_counts(void **state)
 	}
 }
 
-static void the_largest_body_holds_nobody_up(void **state)
+static void the_largest_body_holds_nobody_up(void **)
 {
 	CLEAN_FREE char *body = xcalloc(1, WEBHOOK_BODY_MAX);
-	(void)state;
 	for (size_t i = 0; i < WEBHOOK_BODY_MAX; i += 4099)
 		body[i] = (char)i;
 	CLEAN_FREE char *signature = push_signature("Jefe", body, WEBHOOK_BODY_MAX);
@@ -113,9 +107,8 @@ static void the_largest_body_holds_nobody_up(void **state)
 	assert_int_equal(status_of(slow), 202);
 }
 
-static void without_a_leader_or_the_api(void **state)
+static void without_a_leader_or_the_api(void **)
 {
-	(void)state;
 	leaderless = true;
 	assert_int_equal(status_of(dial(POST "shop" REST)), 503);
 	assert_non_null(strstr(buf_str(&answer), "\r\n\r\n{\"message\":\"this node reaches no leader"));
