@@ -144,7 +144,7 @@ static int store(struct run *r, struct http *from, const char *file, const struc
 
 	int rc = copy_body(from, &s, err);
 	if (rc) {
-		(void)!restic_end(&s, NULL); /* restic only reports that it was interrupted. */
+		(void)restic_end(&s, NULL); /* restic only reports that it was interrupted. */
 		return rc;
 	}
 

@@ -107,7 +107,7 @@ static int exec_or_report(const void *arg)
 	if (report < PROGRAM_FDS_MAX)
 		report = fcntl(report, F_DUPFD_CLOEXEC, PROGRAM_FDS_MAX);
 	why.code = program_exec(launch->program, &why);
-	(void)!write_all(report, &why, sizeof(why)); /* The exit status tells of the failure too. */
+	(void)write_all(report, &why, sizeof(why)); /* The exit status tells of the failure too. */
 	return 127;
 }
 

@@ -125,7 +125,7 @@ void terminal_raw(FILE *f, const void *p, size_t n)
 		return;
 	}
 	drain(g);
-	(void)!write_all(g->fd, p, n); /* a reader that has gone ends the program with SIGPIPE */
+	(void)write_all(g->fd, p, n); /* a reader that has gone ends the program with SIGPIPE */
 }
 
 void terminal_control(FILE *f, const char *codes)

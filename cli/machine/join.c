@@ -129,7 +129,7 @@ void join_check(struct fleet *f, struct cluster *cl, bool keep_firewall)
 	manager_addresses(cl, f->managers);
 	fleet_each(f, check_settled);
 	if (cl->c) /* a machine may have become a node meanwhile; without an answer the earlier list stays */
-		(void)!cluster_refresh(cl, &ignored);
+		(void)cluster_refresh(cl, &ignored);
 	look_for_cluster(f, cl);
 	assess(f, cl, keep_firewall);
 }

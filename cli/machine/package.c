@@ -146,7 +146,7 @@ static const json_t *describe(struct packages *p, const char *name)
 	shell_set(&script, "file", name);
 	buf_puts(&script, script_describe);
 	const char *argv[] = { "/bin/sh", "-c", buf_str(&script), NULL };
-	(void)!program_run(argv, &(struct buf){ 0 }, false, &said, NULL); /* A failure leaves no facts to parse. */
+	(void)program_run(argv, &(struct buf){ 0 }, false, &said, NULL); /* A failure leaves no facts to parse. */
 	if (said.len > DESCRIPTION_MAX)
 		said.len = DESCRIPTION_MAX;
 	if (facts_parse(buf_str(&said), said.len, &facts, NULL))

@@ -90,7 +90,7 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 		return rc;
 	/* A single manager cannot store that its disk is full. Engines other than meshd do not have this route. */
 	if (ji(info, "Swarm.Managers") == 1)
-		(void)!api_get(c, &own_node, &ignored, "/_mesh/node");
+		(void)api_get(c, &own_node, &ignored, "/_mesh/node");
 	sort_rows(nodes, "Description.Hostname");
 	json_array_foreach(nodes, i, n) {
 		CLEAN_FREE char *state = capitalised(js(n, "Status.State"));

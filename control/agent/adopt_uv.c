@@ -179,7 +179,7 @@ static void scan_tasks(struct agent *a)
 			continue;
 		}
 		log_warn("removing what is no task directory path=%s", t->dir);
-		(void)!cgroup_kill_wait(&a->cg, t->cg, 2000);
+		(void)cgroup_kill_wait(&a->cg, t->cg, 2000);
 		keep_written(t, e.name);
 		fs_remove_tree(t->dir);
 		atask_free(t);

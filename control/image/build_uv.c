@@ -152,7 +152,7 @@ static void on_built(void *arg, int code, struct buf *, struct buf *errout)
 	/* A step may have put links at these paths, which lead out of the sandbox when this process opens them. */
 	(void)unlink(archive);
 	if (!lstat(file, &st) && S_ISREG(st.st_mode))
-		(void)!fs_read(file, 100, &id, NULL); /* if it fails, buildah reports that the id is missing */
+		(void)fs_read(file, 100, &id, NULL); /* if it fails, buildah reports that the id is missing */
 	const char *more[] = { "--", buf_str(&id), "docker-archive:" BUILD_WORK "/out.tar" };
 	buildah(b, "push", more, ARRAY_SIZE(more), NULL, on_pushed);
 	buf_fini(&id);
@@ -244,7 +244,7 @@ static void on_copied(void *arg, int code, struct buf *, struct buf *errout)
 	CLEAN_FREE char *path = marker(b, b->bases.v[b->bases.n - 1]);
 	/* If the write fails, the next build copies the image again. */
 	if (i)
-		(void)!fs_write(path, i->id, strlen(i->id), 0600, FS_CACHED, NULL);
+		(void)fs_write(path, i->id, strlen(i->id), 0600, FS_CACHED, NULL);
 	base_done(b);
 	next_base(b);
 }
@@ -380,8 +380,8 @@ void images_build(struct images *im, const struct images_build *spec, images_pro
 	strs_add_all(&b->tags, &spec->tags);
 	b->job.tmp = xasprintf("%s/.tmp-build-%u", im->dir, ++im->discards);
 	CLEAN_FREE char *to = xasprintf("%s/context", b->job.tmp), *store = xasprintf("%s/.build", im->dir);
-	(void)!fs_make_dirs(to, 0700, NULL); /* if it fails, mesh-layer reports the error */
-	(void)!fs_make_dirs(store, 0700, NULL);
+	(void)fs_make_dirs(to, 0700, NULL); /* if it fails, mesh-layer reports the error */
+	(void)fs_make_dirs(store, 0700, NULL);
 	(void)utimensat(AT_FDCWD, store, NULL, 0); /* for images_cache_idle_since */
 	/* Without buildah nothing is worth pulling. */
 	const char *argv[] = { "sh", "-c", "command -v buildah || exit 127", NULL };

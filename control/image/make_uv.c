@@ -138,7 +138,7 @@ void images_make(struct images *im, const struct images_new *n, images_cb cb, vo
 	if (n->name)
 		strs_add(&m->image.tags, n->name);
 	if (n->platform)
-		(void)!image_platform_parse(n->platform, m->platform, NULL); /* callers have checked it */
+		(void)image_platform_parse(n->platform, m->platform, NULL); /* callers have checked it */
 	job_queue(&m->job, start);
 }
 

@@ -160,7 +160,7 @@ static void add_documents(const struct images *im, const char *from, const struc
 		CLEAN_FREE char *path = xasprintf("%s/%s", from, e->d_name), *new = xasprintf("%s/%s", to, e->d_name);
 		CLEAN_BUF struct buf b = { 0 };
 		if (e->d_name[0] != '.' && access(new, F_OK) && !fs_read(path, DOCUMENT_MAX, &b, NULL))
-			(void)!fs_write(new, b.data, b.len, 0600, FS_SYNC, NULL);
+			(void)fs_write(new, b.data, b.len, 0600, FS_SYNC, NULL);
 	}
 }
 

@@ -143,6 +143,6 @@ int gojson_read(const char *text, size_t n, const struct go_field *type, json_t 
 json_t *gojson_tree(const char *text, size_t n, const struct go_field *type)
 {
 	json_t *tree;
-	(void)!gojson_read(text, n, type, &tree, NULL); /* the caller checks the types */
+	(void)gojson_read(text, n, type, &tree, NULL); /* the caller checks the types */
 	return tree;
 }

@@ -108,7 +108,7 @@ static void lose(struct tls_process *p, const char *fault)
 /* If this fails, the process has gone, which the channel shows next. */
 static void answer(struct tls_process *p, const void *bytes, size_t n)
 {
-	(void)!channel_send(p->child.channel, bytes, n, NULL, 0);
+	(void)channel_send(p->child.channel, bytes, n, NULL, 0);
 }
 
 static void take_message(void *arg)

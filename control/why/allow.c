@@ -45,7 +45,7 @@ bool why_outside_is_forbidden(struct inquiry *q, const struct why_outside *to)
 	bool named = opens_by_name(q->s, to);
 	struct md_labels parsed;
 
-	(void)!md_labels_parse(labels, &parsed, NULL);
+	(void)md_labels_parse(labels, &parsed, NULL);
 	LIST_EACH(&parsed.to.part, const struct md_policy_rule, r) {
 		if (r->port && r->port != to->port)
 			continue;

@@ -268,7 +268,7 @@ void why_tell_traffic(struct inquiry *q)
 	if (q->job)
 		return;
 
-	(void)!md_labels_parse(&q->service->spec.labels, &l, NULL); /* Admission has checked the labels. */
+	(void)md_labels_parse(&q->service->spec.labels, &l, NULL); /* Admission has checked the labels. */
 	tell_ports(q, &l);
 	tell_networks(q);
 

@@ -94,7 +94,7 @@ static int add_device(struct nl_sock *sk, const char *name)
 	if (rc < 0)
 		return rc;
 	CLEAN_FREE char *path = xasprintf("net/ipv6/conf/%s/disable_ipv6", name);
-	(void)!sysctl_set(path, "1"); /* the kernel may have no IPv6 */
+	(void)sysctl_set(path, "1"); /* the kernel may have no IPv6 */
 	rc = set_device(sk, name, true);
 	return rc < 0 ? rc : find_device(sk, name);
 }

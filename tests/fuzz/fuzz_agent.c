@@ -65,7 +65,7 @@ static void template(const uint8_t *data, size_t n)
 	const struct tmpl_vars v = { .service_name = "web", .node_id = "n" };
 	struct buf out = { 0 };
 	struct mesh_err err = { 0 };
-	(void)!tmpl_expand(&v, n % 2 ? &sources : NULL, data, n, &out, &err);
+	(void)tmpl_expand(&v, n % 2 ? &sources : NULL, data, n, &out, &err);
 	buf_fini(&out);
 }
 

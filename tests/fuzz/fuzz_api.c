@@ -74,7 +74,7 @@ static void try_websocket(const uint8_t *p, size_t n)
 	struct buf in = { 0 }, reply = { 0 };
 	size_t cut = n / 2;
 	if (!ws_feed(&w, p, cut, &in, &reply, NULL))
-		(void)!ws_feed(&w, p + cut, n - cut, &in, &reply, NULL);
+		(void)ws_feed(&w, p + cut, n - cut, &in, &reply, NULL);
 	if (in.len > n || reply.len > n)
 		abort();
 	buf_fini(&in);
@@ -87,7 +87,7 @@ static void try_mask(const char *text)
 	struct jw w = { 0 };
 	json_t *j = NULL;
 	buf_puts(&w.b, text);
-	(void)!mask_json(&w.b, NULL);
+	(void)mask_json(&w.b, NULL);
 	buf_clear(&w.b);
 	jw_open(&w, '{');
 	jw_kstr(&w, "Err", text);

@@ -46,7 +46,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 	struct str_list bases = { 0 };
 	struct mesh_err err = { 0 };
 	json_t *config = json_object();
-	(void)!image_config_parse((const char *)data, n, &c, &err);
+	(void)image_config_parse((const char *)data, n, &c, &err);
 	image_config_clear(&c);
 	json_decref(gojson_tree((const char *)data, n, GO_OF(GO_STRUCT, body_container)));
 	manifests((const char *)data, n);
@@ -56,7 +56,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 	(void)image_build_binds(text);
 	free(image_build_cpp_error(text));
 	strs_clear(&bases);
-	(void)!image_config_change(config, text, &err);
+	(void)image_config_change(config, text, &err);
 	json_decref(config);
 	return 0;
 }

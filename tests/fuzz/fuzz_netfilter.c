@@ -60,7 +60,7 @@ static void outline(const uint8_t *p, size_t n)
 	struct fw_tables all = { 0 };
 	struct fw_nft_reading r = { "mesh", NFPROTO_IPV4, &all };
 	struct nfnl_answer a = { .subsystem = NFNL_SUBSYS_NFTABLES, .seq = SEQ, .fn = fw_nft_take, .arg = &r };
-	(void)!nfnl_decode(p, n, &a);
+	(void)nfnl_decode(p, n, &a);
 	assess(&all);
 }
 
@@ -69,20 +69,20 @@ static void found(const uint8_t *p, size_t n)
 	struct nft_found f = { 0 };
 	struct nft_reading r = { "mesh_lb", &f };
 	struct nfnl_answer a = { .subsystem = NFNL_SUBSYS_NFTABLES, .seq = SEQ, .fn = nft_found_take, .arg = &r };
-	(void)!nfnl_decode(p, n, &a);
+	(void)nfnl_decode(p, n, &a);
 	MAP_FOREACH(&f.elems, e)
 		if (!strchr(e->key, '\n') || !e->value)
 			abort();
 	CLEAN_VEC struct nft_entries entries = { 0 };
 	r.entries = &entries;
-	(void)!nfnl_decode(p, n, &a);
+	(void)nfnl_decode(p, n, &a);
 	nft_found_fini(&f);
 	char name[] = "mesh_lb";
 	struct nft_content content = { .name = name };
 	a = (struct nfnl_answer){
 		.subsystem = NFNL_SUBSYS_NFTABLES, .seq = SEQ, .fn = nft_content_take, .arg = &content
 	};
-	(void)!nfnl_decode(p, n, &a);
+	(void)nfnl_decode(p, n, &a);
 	nft_content_clear(&content);
 	struct traced traced = { "mesh" };
 	traced_take(&traced, p, n);
@@ -96,7 +96,7 @@ static void tracked(const uint8_t *p, size_t n)
 {
 	struct ct_flows flows = { 0 };
 	struct nfnl_answer a = { .subsystem = NFNL_SUBSYS_CTNETLINK, .seq = SEQ, .fn = ct_take, .arg = &flows };
-	(void)!nfnl_decode(p, n, &a);
+	(void)nfnl_decode(p, n, &a);
 	for (size_t i = 0; i < flows.len; i++)
 		if (!flows.data[i].translated || !flows.data[i].protocol)
 			abort();

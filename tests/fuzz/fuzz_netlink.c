@@ -46,9 +46,9 @@ static void decode(uint8_t which, int fd)
 	struct sd_sock one = { .family = AF_INET, .protocol = 6 };
 
 	if (which == 0)
-		(void)!sd_dump(fd, 6, 1u << 1, &socks);
+		(void)sd_dump(fd, 6, 1u << 1, &socks);
 	else if (which == 1)
-		(void)!sd_destroy(fd, &one);
+		(void)sd_destroy(fd, &one);
 	else
 		(void)kern_monitor_drain(fd, "mesh", (const char *const[]){ "meshvx", "meshwg", NULL }, 99);
 	vec_fini(&socks);

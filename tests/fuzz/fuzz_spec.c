@@ -20,7 +20,7 @@ static void as_text(const uint8_t *data, size_t n, struct store *s)
 	struct mesh_err err;
 	struct cidr c;
 	char out[CIDR_TEXT_MAX];
-	(void)!admission_check_constraints(&l, &err);
+	(void)admission_check_constraints(&l, &err);
 	if (!cidr_parse(text, &c)) {
 		struct cidr again;
 		if (cidr_parse(cidr_format(c, out), &again) || again.base != c.base || again.bits != c.bits)
@@ -29,7 +29,7 @@ static void as_text(const uint8_t *data, size_t n, struct store *s)
 	struct md_network_spec net = { .name = text };
 	net.ipam = sch_new(&md_ipam_options_schema);
 	LIST_ADD(&net.ipam->configs)->subnet = xstrdup(text);
-	(void)!admission_check_network(s, &net, &err);
+	(void)admission_check_network(s, &net, &err);
 	sch_free(&md_ipam_options_schema, net.ipam);
 }
 
@@ -39,7 +39,7 @@ static void as_addresses(const uint8_t *data, size_t n, const char *label)
 	struct str_map labels = { 0 };
 	struct str_list addresses = { 0 };
 	smap_set(&labels, label, text);
-	(void)!md_bound_ports_check(text, NULL);
+	(void)md_bound_ports_check(text, NULL);
 	md_port_addresses(&labels, &(struct md_port){ .published = 80, .target = 80 }, &addresses);
 	/* A port is in its own way. */
 	if (!md_port_meets(&labels, &(struct md_port){ .published = 80, .target = 80 }, &addresses))
@@ -98,7 +98,7 @@ static void as_specs(const uint8_t *data, size_t n, struct store *s)
 		(void)!check_spec(s, &spec, "", &err);
 	sch_clear(&md_service_spec_schema, &spec);
 	if (!sch_decode(&md_network_spec_schema, &net, data, n))
-		(void)!admission_check_network(s, &net, &err);
+		(void)admission_check_network(s, &net, &err);
 	sch_clear(&md_network_spec_schema, &net);
 }
 

@@ -92,7 +92,7 @@ static void snapshot(const uint8_t *p, size_t n)
 	else if (!err.msg[0])
 		abort();
 	CLEAN_BUF struct buf converted = { 0 };
-	(void)!clear_file_seal(&f, true, &converted, NULL);
+	(void)clear_file_seal(&f, true, &converted, NULL);
 	struct wal_snap_layout l;
 	int rc = wal_snap_layout(p, n, &l);
 	(void)rc;

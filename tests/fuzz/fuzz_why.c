@@ -81,7 +81,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	read_history((const char *)p, n);
 	struct store *s = store_with_task(p[0] % 4);
 	map_put(&asked, ID, (char[]){ ID });
-	(void)!why_facts_add(&facts, &asked, ID, (const char *)p + 1, n - 1);
+	(void)why_facts_add(&facts, &asked, ID, (const char *)p + 1, n - 1);
 	if (why_subject_find(s, p[0] & 4 ? "" : "web", WHY_CLUSTER, &subject, NULL))
 		abort();
 	why_assess(s, &subject, &facts, NULL, 2, &answer);

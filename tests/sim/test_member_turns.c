@@ -35,7 +35,7 @@ static void disturb(struct world *w, const char *service)
 		break;
 	case 5:
 		tx = store_tx_new(w->s, w->now);
-		(void)!orch_replace_task(tx, newest(w, service), NULL); /* A refusal changes nothing. */
+		(void)orch_replace_task(tx, newest(w, service), NULL); /* A refusal changes nothing. */
 		assert_int_equal(world_commit(w, tx), 0);
 		break;
 	default:

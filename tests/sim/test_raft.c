@@ -397,7 +397,7 @@ static void replace(struct world *w, struct node *lead, struct node *n)
 	if (what == RAFT_REMOVE && !raft_member_get(c, n->former))
 		n->former = 0;
 	else if (chance(w, 10))
-		(void)!raft_change(lead->raft, what, what == RAFT_REMOVE ? n->former : n->id, ++w->next_ctx, NULL);
+		(void)raft_change(lead->raft, what, what == RAFT_REMOVE ? n->former : n->id, ++w->next_ctx, NULL);
 	drain(w, lead);
 }
 
@@ -530,11 +530,11 @@ static void clients(struct world *w)
 	n = some_leader(w);
 	if (n && w->faults && w->members_change && chance(w, 2)) {
 		/* Changes may be refused: most come at a bad time. */
-		(void)!raft_change(n->raft, (enum raft_change)below(w, 3), 1 + below(w, w->n), ++w->next_ctx, NULL);
+		(void)raft_change(n->raft, (enum raft_change)below(w, 3), 1 + below(w, w->n), ++w->next_ctx, NULL);
 		drain(w, n);
 	}
 	if (w->faults && chance(w, 1) && chance(w, 30)) {
-		(void)!raft_transfer(n->raft, below(w, w->n + 1), ++w->next_ctx, w->now, NULL);
+		(void)raft_transfer(n->raft, below(w, w->n + 1), ++w->next_ctx, w->now, NULL);
 		drain(w, n);
 	}
 }

@@ -368,7 +368,7 @@ static inline int teardown(void **state)
 	purge(f);
 	close_agent(f);
 	cgroup_probe(&h);
-	(void)!cgroup_kill_wait(&h, f->cgroup, 5000);
+	(void)cgroup_kill_wait(&h, f->cgroup, 5000);
 	cgroup_remove(&h, f->cgroup);
 	uv_close((uv_handle_t *)&f->patience, NULL);
 	uv_run(&f->loop, UV_RUN_DEFAULT);

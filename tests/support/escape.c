@@ -104,7 +104,7 @@ static void try_and_tell(const char *name, const int own[2], const char *more)
 	bool told = !channel_send(judge_fd, message, (size_t)n, &own[1], 1);
 	close(own[1]);
 	if (told && (n = (int)read(own[0], message, sizeof(message))) > 1)
-		(void)!channel_send(CHANNEL_FD, message + 1, (size_t)n - 1, NULL, 0);
+		(void)channel_send(CHANNEL_FD, message + 1, (size_t)n - 1, NULL, 0);
 	close(own[0]);
 }
 

@@ -141,7 +141,7 @@ static char *text_of(const char *path)
 {
 	struct buf text = { 0 };
 
-	(void)!beneath_read(AT_FDCWD, path, TEXT_MAX, &text, NULL);
+	(void)beneath_read(AT_FDCWD, path, TEXT_MAX, &text, NULL);
 	return buf_take_str(&text);
 }
 

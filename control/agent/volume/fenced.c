@@ -61,7 +61,7 @@ void fenced_let_finish(struct atask *t)
 		t->a->ops->network_detach(t->a->arg, id);
 	t->sm.attached = false;
 	if (fence_is_offline((uint64_t)t->rec.pid))
-		(void)!cgroup_freeze(&t->a->cg, t->cg, false, 0); /* the next call tries again */
+		(void)cgroup_freeze(&t->a->cg, t->cg, false, 0); /* the next call tries again */
 }
 
 bool fenced_finishes(const struct atask *t)
@@ -112,7 +112,7 @@ int fenced_thaw(const struct agent *a, struct mesh_err *err)
 /* With cgroup v1, a process that is killed ends only when it is thawed. */
 void fenced_kill(const struct atask *t)
 {
-	(void)!cgroup_kill_wait(&t->a->cg, t->cg, 0); /* its shim reports the end */
+	(void)cgroup_kill_wait(&t->a->cg, t->cg, 0); /* its shim reports the end */
 	if (!t->a->cg.unified[0])
-		(void)!cgroup_freeze(&t->a->cg, t->cg, false, 0);
+		(void)cgroup_freeze(&t->a->cg, t->cg, false, 0);
 }

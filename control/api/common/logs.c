@@ -60,7 +60,7 @@ void log_chosen(struct buf *out, const struct md_task *t)
 	const struct md_container_spec *c = t->spec.container;
 	const struct md_log_source source = { .labels = c ? &c->labels : NULL, .env = c ? &c->env : NULL };
 	CLEAN_SMAP struct str_map chosen = { 0 };
-	(void)!md_log_attributes(t->spec.log_driver, &source, &chosen, NULL); /* a bad expression chooses nothing */
+	(void)md_log_attributes(t->spec.log_driver, &source, &chosen, NULL); /* a bad expression chooses nothing */
 	for (size_t i = 0; i < chosen.n; i++)
 		put_pair(out, chosen.v[i].key, chosen.v[i].value);
 }

@@ -52,7 +52,7 @@ static void assess_drops(struct inquiry *q, const char *label, bool out)
 static void of_service(struct inquiry *q)
 {
 	struct md_labels l = { 0 };
-	(void)!md_labels_parse(&q->service->spec.labels, &l, NULL); /* admission has checked them */
+	(void)md_labels_parse(&q->service->spec.labels, &l, NULL); /* admission has checked them */
 	assess_limit(q, MD_LABEL_BANDWIDTH_IN, l.bandwidth_in, false);
 	assess_limit(q, MD_LABEL_BANDWIDTH_OUT, l.bandwidth_out, true);
 	assess_drops(q, MD_LABEL_BANDWIDTH_IN, false);

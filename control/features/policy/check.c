@@ -269,7 +269,7 @@ static char *part_text(const struct store *s, const struct md_service *own, bool
 	char *out = NULL;
 	if (!own || !smap_get(&own->spec.labels, label_of(to)))
 		return NULL;
-	(void)!md_labels_parse(&own->spec.labels, &p, NULL);
+	(void)md_labels_parse(&own->spec.labels, &p, NULL);
 	const struct md_policy_rules *all = to ? &p.to : &p.from;
 	for (size_t i = 0; i < all->part.n && !out; i++) {
 		struct dp_service *o = sch_new(&dp_service_schema);
@@ -590,7 +590,7 @@ static void add_exception(const struct question *q, char **rule)
 	if (!q->from->service || !*rule || (!by_name && !may_have_name(q->s, &q->to->outside)))
 		return;
 
-	(void)!md_labels_parse(&q->from->service->spec.labels, &l, NULL);
+	(void)md_labels_parse(&q->from->service->spec.labels, &l, NULL);
 	LIST_EACH(&l.to.part, const struct md_policy_rule, r) {
 		const char *other = by_name ? r->range : r->host;
 		if (other && (!r->port || r->port == q->port))

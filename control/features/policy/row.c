@@ -42,7 +42,7 @@ static bool connects_by_port(const struct side *x, const struct policy_end *peer
 	bool any = false;
 	if (!peer->service)
 		return false;
-	(void)!md_labels_parse(&peer->service->spec.labels, &p, NULL);
+	(void)md_labels_parse(&peer->service->spec.labels, &p, NULL);
 	const struct md_policy_rules *theirs = x->to ? &p.from : &p.to;
 	for (size_t i = 0; i < theirs->part.n; i++) {
 		uint32_t port = theirs->part.v[i].port;
@@ -120,7 +120,7 @@ void policy_row(const struct store *s, const struct md_service *svc, struct poli
 		    to = { s, svc, true, &out->called, &out->idle };
 	struct md_labels p;
 	*out = (struct policy_row){ .has_policy = md_has_policy(&svc->spec.labels) };
-	(void)!md_labels_parse(&svc->spec.labels, &p, NULL);
+	(void)md_labels_parse(&svc->spec.labels, &p, NULL);
 	for (size_t i = 0; i < p.from.part.n; i++)
 		put_part(&from, &p.from.part.v[i]);
 	for (size_t i = 0; i < p.to.part.n; i++)

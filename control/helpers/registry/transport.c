@@ -59,7 +59,7 @@ static void add_directory(struct trust *t, const char *dir, bool of_registry)
 		} else if (of_registry && streq(end, ".cert") && !t->cert.len) {
 			CLEAN_FREE char *key = xasprintf("%.*s.key", (int)(strlen(path) - 5), path);
 			if (!fs_read(path, MAX_BUNDLE, &t->cert, NULL))
-				(void)!fs_read(key, MAX_BUNDLE, &t->key, NULL); /* libcurl reports a missing key */
+				(void)fs_read(key, MAX_BUNDLE, &t->key, NULL); /* libcurl reports a missing key */
 		}
 	}
 }

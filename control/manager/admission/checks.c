@@ -286,7 +286,7 @@ static void put_new_networks(struct alloc *a, const struct store *s)
 			continue;
 		struct md_network *own = sch_new(&md_network_schema);
 		sch_copy(&md_network_schema, own, n);
-		(void)!alloc_network(a, own, NULL); /* without room or with a conflict, it has none */
+		(void)alloc_network(a, own, NULL); /* without room or with a conflict, it has none */
 		sch_free(&md_network_schema, own);
 	}
 }
@@ -306,7 +306,7 @@ void admission_foresee_subnet(const struct store *s, struct md_network *n)
 {
 	struct alloc *a = alloc_of(s);
 	if (alloc_network_ours(&n->spec))
-		(void)!alloc_network(a, n, NULL); /* without room it has none */
+		(void)alloc_network(a, n, NULL); /* without room it has none */
 	alloc_free(a);
 }
 

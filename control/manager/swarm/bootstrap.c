@@ -54,6 +54,6 @@ void orch_bootstrap(struct store_tx *tx, const struct md_cluster *cluster, const
 	alloc_cluster_put(a, c);
 	alloc_node_put(a, n);
 	/* If the pool has no room, the network has no subnet yet, and the orchestrator tries again when nodes change. */
-	(void)!alloc_network(a, net, NULL);
+	(void)alloc_network(a, net, NULL);
 	alloc_free(a);
 }

@@ -65,8 +65,7 @@ static void on_work(struct work *work)
 	struct busy_probe *l = CONTAINER_OF(work, struct busy_probe, work);
 	int64_t began = clock_mono_ns();
 	for (size_t i = 0; i < l->tasks.len; i++)
-		(void)!proc_load_read(l->tasks.data[i].pid,
-		                      &l->tasks.data[i].first); /* assess sees that it has ended */
+		(void)proc_load_read(l->tasks.data[i].pid, &l->tasks.data[i].first); /* assess sees that it has ended */
 	uv_sleep(WATCH_MS);
 	for (size_t i = 0; i < l->tasks.len; i++)
 		l->tasks.data[i].busy = assess(&l->tasks.data[i], clock_mono_ns() - began);

@@ -109,7 +109,7 @@ static void on_work(struct work *w)
 	for (size_t i = 0; i < c->callers.len && !c->more; i++) {
 		const struct caller *caller = &c->callers.data[i];
 		size_t before = c->found.len;
-		(void)!dp_calls(caller->pid, &c->found); /* a task that has just ended has none */
+		(void)dp_calls(caller->pid, &c->found); /* a task that has just ended has none */
 		if (c->wants_hosts)
 			note_outbound(c, before, &caller->service);
 		for (size_t k = before; k < c->found.len; k++) {

@@ -39,7 +39,7 @@ static void save(struct seen_before *s, const char *path)
 		return;
 
 	history_text(&s->history, &text);
-	(void)!fs_write(path, text.data, text.len, 0600, FS_CACHED, NULL);
+	(void)fs_write(path, text.data, text.len, 0600, FS_CACHED, NULL);
 }
 
 struct look {

@@ -47,7 +47,7 @@ static void set_mark(const struct meshd *m, char letter, bool on)
 		buf_put(&changed, &letter, 1);
 
 	CLEAN_FREE char *path = path_of(m);
-	(void)!fs_write(path, buf_str(&changed), changed.len, 0600, FS_CACHED, NULL); /* The next probe tries again. */
+	(void)fs_write(path, buf_str(&changed), changed.len, 0600, FS_CACHED, NULL); /* The next probe tries again. */
 }
 
 static bool has_routes(const struct meshd *m)

@@ -156,7 +156,7 @@ static json_t *fields_of(const struct md_driver *d, const struct md_log_source *
 		json_object_set_new(o, pairs[i][0], json_string_nocheck(text(pairs[i][1])));
 	for (size_t i = 0; s->env && i < s->env->n; i++)
 		json_array_append_new(env, json_string_nocheck(s->env->v[i]));
-	(void)!md_log_attributes(d, s, &chosen, NULL); /* its own callers report the error */
+	(void)md_log_attributes(d, s, &chosen, NULL); /* its own callers report the error */
 	json_object_set_new(o, "ContainerEnv", env);
 	json_object_set_new(o, "ContainerLabels", object_of(s->labels));
 	json_object_set_new(o, "ExtraAttributes", object_of(&chosen));

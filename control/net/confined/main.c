@@ -41,5 +41,5 @@ void tls_process_enter(void)
 {
 	if (streq(program_invocation_name, TLS_PROCESS_NAME))
 		serve();
-	(void)!confined_use(CONFINED_SELF, "/proc/self/exe", NULL); /* If this fails, each start fails with a reason. */
+	(void)confined_use(CONFINED_SELF, "/proc/self/exe", NULL); /* If this fails, each start fails with a reason. */
 }

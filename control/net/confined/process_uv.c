@@ -232,7 +232,7 @@ static void report_peer(const struct device *d)
 	struct x509_info info;
 	if (peer_cert.n) {
 		/* The daemon refuses a malformed certificate. */
-		(void)!x509_parse(peer_cert.p, peer_cert.n, &info, NULL);
+		(void)x509_parse(peer_cert.p, peer_cert.n, &info, NULL);
 		put_key(&body, &info);
 		proof_put(&body, &peer_cert, d->signature);
 		buf_put(&body, d->transcript.data, d->signed_bytes);

@@ -96,7 +96,7 @@ static void send_heartbeat(void *arg, const struct contact_config *to, const uin
 {
 	struct holder *h = arg;
 	if (h->prober)
-		(void)!prober_send_message(h->prober, &to->addr, p, n); /* the next one follows within a second */
+		(void)prober_send_message(h->prober, &to->addr, p, n); /* the next one follows within a second */
 }
 
 static void read_nodes(struct holder *h)

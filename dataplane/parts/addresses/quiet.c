@@ -60,7 +60,7 @@ int quiet_apply(const char *run_dir, const struct str_list *links)
 			same = false;
 		}
 	if (!same)
-		(void)!memo_save(run_dir, FILE_NAME, &changed); /* without it the settings stay as they are now */
+		(void)memo_save(run_dir, FILE_NAME, &changed); /* without it the settings stay as they are now */
 	vec_fini(&before);
 	vec_fini(&changed);
 	return rc;

@@ -557,7 +557,7 @@ static void tick(struct supervisor *v, int64_t now)
 	if (!v->process.pid)
 		return;
 
-	(void)!channel_send(v->opener.channel, &echo, sizeof(echo), NULL, 0); /* Then it counts as silent. */
+	(void)channel_send(v->opener.channel, &echo, sizeof(echo), NULL, 0); /* Then it counts as silent. */
 	bool is_silent = ++v->run.silent_ticks > SILENT_TICKS_MAX;
 	bool opener_is_silent = ++v->run.opener_silent_ticks > SILENT_TICKS_MAX;
 	if (is_silent || opener_is_silent) {

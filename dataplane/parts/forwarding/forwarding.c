@@ -294,7 +294,7 @@ static int turn_off(const struct family *p)
 		return rc;
 	for (size_t i = 0; i < p->routing.n; i++) {
 		CLEAN_FREE char *sysctl = link_switch(p, p->routing.v[i]);
-		(void)!sysctl_set(sysctl, "1"); /* the link may be gone */
+		(void)sysctl_set(sysctl, "1"); /* the link may be gone */
 	}
 	return redirects ? 0 : sysctl_set(REDIRECTS, "0");
 }

@@ -114,7 +114,7 @@ static const char *on_keep(void *arg, bool ruleset)
 {
 	struct host_part *self = arg;
 	if (!ruleset)
-		(void)!reserve_keep(&self->reserved, &self->node->published); /* a pass logs the error */
+		(void)reserve_keep(&self->reserved, &self->node->published); /* a pass logs the error */
 	return NULL;
 }
 

@@ -50,7 +50,7 @@ static void reset_all(struct node *node, struct dp_task *t, const struct sd_sock
 {
 	uint64_t lost = 0;
 	VEC_EACH(left, const struct sd_sock, s) {
-		(void)!sd_destroy(t->sd, s); /* it has just ended, or the kernel cannot */
+		(void)sd_destroy(t->sd, s); /* it has just ended, or the kernel cannot */
 		lost += s->unacked - 1;
 	}
 

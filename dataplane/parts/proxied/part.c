@@ -112,8 +112,8 @@ static bool find_addresses(const struct node *node, struct ip_addrs *out)
 /* HAProxy listens on any port of any virtual IP, and a new process inherits the connections that wait for the old one. */
 static int allow_listeners(void)
 {
-	(void)!sysctl_set("net/ipv6/ip_nonlocal_bind", "1"); /* a kernel without IPv6 has none */
-	(void)!sysctl_set("net/ipv4/tcp_migrate_req", "1");  /* Linux 5.14 */
+	(void)sysctl_set("net/ipv6/ip_nonlocal_bind", "1"); /* a kernel without IPv6 has none */
+	(void)sysctl_set("net/ipv4/tcp_migrate_req", "1");  /* Linux 5.14 */
 	return sysctl_set("net/ipv4/ip_nonlocal_bind", "1") ?: sysctl_set("net/ipv4/ip_unprivileged_port_start", "0");
 }
 

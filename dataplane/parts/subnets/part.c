@@ -157,7 +157,7 @@ static void on_remove(void *arg)
 	struct node *node = arg;
 	CLEAN_FREE char *path = record_path(node);
 	struct kern_routes routes = { 0 };
-	(void)!kern_routes(node->wire.k, &routes); /* what was read is removed */
+	(void)kern_routes(node->wire.k, &routes); /* what was read is removed */
 	set_claims(node, &routes, &(struct ip_addrs){ 0 }, true);
 	vec_fini(&routes);
 	(void)unlink(path); /* may not be there */

@@ -42,7 +42,7 @@ bool door_program_note(const char *dir, const char *program)
 	bool changed = !fs_read(path, PATH_MAX, &before, NULL) && !streq(buf_str(&before), program);
 
 	/* If the write fails, a changed program starts with the next reload. */
-	(void)!fs_write(path, program, strlen(program), 0600, FS_CACHED, NULL);
+	(void)fs_write(path, program, strlen(program), 0600, FS_CACHED, NULL);
 	return changed;
 }
 

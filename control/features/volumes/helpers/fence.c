@@ -131,7 +131,7 @@ static void send_probes(struct fence *f)
 
 		/* A probe that cannot be sent counts as unanswered. */
 		uint64_t token = (now_ms << WITNESS_BITS) | i;
-		(void)!prober_send(f->prober, &f->addrs[i], PROBE_SIZE_MIN, token ^ f->key);
+		(void)prober_send(f->prober, &f->addrs[i], PROBE_SIZE_MIN, token ^ f->key);
 	}
 }
 

@@ -200,7 +200,7 @@ static char *data_of(struct agent *a, const char *name, struct mesh_err *err)
 		(void)mesh_fail(err, MESH_E_CONFLICT, "volume %s is mounted from %s only while a container uses it",
 		                name, smap_get(&v.options, "device"));
 	else if (v.path && (volume_is_missing(&v) || (v.proof.file && access(v.path, F_OK))))
-		(void)!md_copy_usable(v.path, &(struct wire_volume){ .missing = true }, NULL, err);
+		(void)md_copy_usable(v.path, &(struct wire_volume){ .missing = true }, NULL, err);
 	else if (v.path && !folder_is_shared(v.path) && access(v.path, F_OK)) /* It has never had a file. */
 		data = xasprintf("%s/%s/" VOLUME_TREE, a->volumes_dir, name);
 	else if (kind != VOLUME_PLAIN || volume_remote(a, v.mountpoint) || !volume_check_directory(&v, err))

@@ -191,7 +191,7 @@ void freeze_end(struct freeze *f)
 			atask_freeze_end(t);
 		} else if (!fenced_now(a, f->tasks.v[i])) {
 			/* A closing agent has forgotten its tasks. Otherwise the cgroup is gone, and this fails. */
-			(void)!cgroup_freeze(&a->cg, f->cgroups.v[i], false, 0);
+			(void)cgroup_freeze(&a->cg, f->cgroups.v[i], false, 0);
 		}
 	}
 
