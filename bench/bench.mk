@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The benchmarks. Each prints a table with its peers, and writes JSON.
 
-# bench-X installs the peers; run-bench-X leaves out those that are missing. tests/netns/test_benchmarks.py runs each for a moment.
+# bench-X installs the peers; run-bench-X leaves out those that are missing. tests/netns/harness/test_benchmarks.py runs each for a moment.
 # RESULTS is the directory for the JSON, ARGS has options for a benchmark that is written in C.
 RESULTS ?= $(B)
 BENCH_SRC := $(wildcard bench/*.c)

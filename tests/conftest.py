@@ -32,6 +32,7 @@ from typing import Any
 import pytest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "support"))
+sys.path += sorted(glob.glob(os.path.join(os.path.dirname(os.path.abspath(__file__)), "netns/*/")))  # tests import from other subjects
 import machines  # noqa: E402
 import matrix  # noqa: E402
 import schedule  # noqa: E402

@@ -216,7 +216,8 @@ def run_pytest(a: argparse.Namespace, rings: list[str], tally: Tally, title: str
     cmd = ["/usr/bin/python3", "-m", "pytest", "-q", "-p", "no:cacheprovider", "--tb=short", f"--junitxml={report}",
            "-m", all_of(a.marks, schedule.PARTS.get(a.part, "")), f"--timeout={a.hung * float(os.environ.get('MESH_TEST_SLOW', '1'))}"]
     if a.word.endswith(".py"):
-        paths = [f for f in (os.path.join(d, a.word) for d in paths) if os.path.exists(f)]
+        folders = [*paths, *(folder for ring in paths for folder in glob.glob(f"{ring}/*/"))]
+        paths = sorted({f for f in (os.path.join(d, a.word) for d in folders) if os.path.exists(f)})
     elif a.word:
         cmd += ["-k", a.word]
     else:

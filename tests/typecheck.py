@@ -8,6 +8,11 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[1]
 
 
+def group(file: Path) -> Path:
+    """Returns the directory with whose files this one is checked. The folders of tests/netns import from each other."""
+    return file.parent.parent if file.parent.parent == ROOT / "tests/netns" else file.parent
+
+
 def main() -> int:
     untyped = {ROOT / line for line in (ROOT / "tests/untyped.txt").read_text().splitlines() if not line.startswith("#")}
     work = ROOT / "build/mypy"
@@ -16,8 +21,8 @@ def main() -> int:
                                    f"[mypy-{','.join(sorted({p.stem for p in untyped}))}]\nfollow_imports = skip\n")
     files = sorted({p for top in ROOT.iterdir() if top.name != "build" for p in top.rglob("*.py")} - untyped)
     rc = 0
-    for directory in sorted({p.parent for p in files}):  # two directories may have files of the same name
-        names = [str(p.relative_to(ROOT)) for p in files if p.parent == directory]
+    for directory in sorted({group(p) for p in files}):  # two directories may have files of the same name
+        names = [str(p.relative_to(ROOT)) for p in files if group(p) == directory]
         rc |= subprocess.run(["/usr/bin/python3", "-m", "mypy", "--config-file", work / "mypy.ini", "--no-error-summary", *names], cwd=ROOT).returncode
     return rc
 

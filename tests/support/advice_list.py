@@ -29,7 +29,7 @@ def faults() -> list[str]:
     rows = [re.split(r" {2,}", line) for line in (TOP / "tests/advice.txt").read_text().splitlines() if line and not line.startswith("#")]
     listed = Counter((file, command) for file, _, command in rows)
     advised = Counter(a for a in in_source() if not SHOWS.match(a[1]))
-    tests = "".join(path.read_text() for path in TOP.glob("tests/netns/test_*.py"))
+    tests = "".join(path.read_text() for path in TOP.glob("tests/netns/*/test_*.py"))
     names = {*re.findall(r"def (test_\w+)", tests), *re.findall(r'Advice\("([\w-]+)"', tests), *re.findall(r'Broken\("([\w-]+)".*, True\b', tests)}
     in_files = {"--force", "--with-registry-auth", *re.findall(r'{ "(--[\w-]+)"', (TOP / "control/why/file_lines.c").read_text())}
     flags = {flag for _, command in advised if command.startswith("--") for flag in re.findall(r"(?:^| )(--[a-z][a-z-]+)", command)}

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Makes a test build in which each process, once it is confined, acts as if it had been taken over. It tries what it must
- * not be able to do, tells the test at the socket "judge" beside the program, and waits (tests/netns/test_confinement.py).
+ * not be able to do, tells the test at the socket "judge" beside the program, and waits (tests/netns/security/test_confinement.py).
  * The link "secret" beside the program names a file of the state directory.
  */
 #include <errno.h>

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Services with real programs for tests/netns/test_why_trial.py: broken ones, most as in public questions, and healthy ones.
+"""Services with real programs for tests/netns/diagnosis/test_why_trial.py: broken ones, most as in public questions, and healthy ones.
 
 A line is what follows `service create`. IMG has the machine's /usr, and FILES in /app. PORT is the service's own published port.
 """

@@ -76,7 +76,7 @@ counted() { sed -n 's/^\([0-9]*\) passed, \([0-9]*\) failed, \([0-9]*\) skipped$
 # The last result of each test, by file. A ring that did not complete has failed.
 netns_table() {
 	awk -v file="$1" '$1 != "#" { how[$3] = $1; s[$3] = $2 }
-		END { for (t in how) { f = t; sub(/.*netns\/test_/, "", f); sub(/\.py::.*/, "", f); n[f, how[t]]++; sec[f] += s[t]; all[how[t]]++ }
+		END { for (t in how) { f = t; sub(/.*netns\/[a-z]*\/test_/, "", f); sub(/\.py::.*/, "", f); n[f, how[t]]++; sec[f] += s[t]; all[how[t]]++ }
 		for (f in sec) printf "  netns %-12s %4d passed %3d failed %3d skipped %6.1f min\n", f, n[f, "passed"], n[f, "failed"], n[f, "skipped"], sec[f] / 60 | "sort"
 		close("sort"); print all["passed"] + 0, all["failed"] + 0, all["skipped"] + 0 >file }' "$all/netns.record"
 }

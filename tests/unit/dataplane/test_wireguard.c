@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Which peers the WireGuard device has, and how it gets there. tests/netns/test_encryption.py uses a real one. */
+/* Which peers the WireGuard device has, and how it gets there. tests/netns/links/test_encryption.py uses a real one. */
 #include <libmnl/libmnl.h>
 #include <linux/wireguard.h>
 #include <netinet/in.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The decisions of dataplane/parts/segments/. tests/netns/test_in_tasks.py shows their effects. */
+/* The decisions of dataplane/parts/segments/. tests/netns/network/test_in_tasks.py shows their effects. */
 #include <netinet/in.h>
 
 #include "dataplane/plan/subnets.h"

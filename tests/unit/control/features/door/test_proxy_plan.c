@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* From the door's state to HAProxy's map and commands. tests/netns/test_proxy.py has what HAProxy makes of them. */
+/* From the door's state to HAProxy's map and commands. tests/netns/door/test_proxy.py has what HAProxy makes of them. */
 #include <stdio.h>
 
 #include "control/features/door/haproxy/backends.h"

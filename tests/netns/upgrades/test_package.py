@@ -63,7 +63,7 @@ def test_lintian_finds_nothing(deb: str) -> None:
 
 
 def test_install_upgrade_remove_purge(built, firewalls):
-    print(run(f"{SUPPORT}/package.sh", f"{ROOT}/tests/netns/package_walk.sh", f"mpkg{os.getpid()}", *built, BUILD, firewalls))
+    print(run(f"{SUPPORT}/package.sh", f"{ROOT}/tests/netns/upgrades/package_walk.sh", f"mpkg{os.getpid()}", *built, BUILD, firewalls))
 
 
 @pytest.fixture
@@ -81,5 +81,5 @@ def git_url():
 @pytest.mark.long
 def test_a_git_url_is_installed_and_runs_the_demo(git_url):
     env = {k: v for k, v in os.environ.items() if not k.startswith(("MAKE", "MFLAGS"))}
-    out = run(f"{SUPPORT}/package.sh", f"{ROOT}/tests/netns/git_walk.sh", git_url, BUILD, f"git{os.getpid()}", env=env)
+    out = run(f"{SUPPORT}/package.sh", f"{ROOT}/tests/netns/upgrades/git_walk.sh", git_url, BUILD, f"git{os.getpid()}", env=env)
     assert "The cluster is up. Try next:" in out and "/#enter=" in out, out

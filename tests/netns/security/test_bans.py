@@ -12,7 +12,7 @@ import pytest
 from machines import ECHO_PORT, Machine, Network, Task
 from meshlab import IMAGE, MESHCTL, wait_for
 
-ACTION = Path(__file__).parents[2] / "docs/examples/fail2ban.conf"
+ACTION = Path(__file__).parents[3] / "docs/examples/fail2ban.conf"
 CLIENT, CLIENT6 = "203.0.113.9", "2001:db8:2::9"
 NODES, NODES6 = ["192.0.2.11", "192.0.2.12"], ["2001:db8:1::11", "2001:db8:1::12"]
 PORTS = [8001, 8002]  # of a task on each node

@@ -14,7 +14,7 @@ import time
 
 import pytest
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 BUILD = os.environ.get("MESH_BUILD") or os.path.join(ROOT, "build")
 MESHCTL = os.path.join(BUILD, "meshctl")
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not os.path.exists(os.path.join(BUILD, "meshd")),

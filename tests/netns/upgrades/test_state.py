@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """What a release stored, later ones open. tests/state/ has the state of a swarm's only manager for each level (docs/internals/stored-state.md).
 
-To add one, as root, with the programs of the release that first has the level:  MESH_BUILD=BUILD python3 tests/netns/test_state.py LEVEL
+To add one, as root, with the programs of the release that first has the level:  MESH_BUILD=BUILD python3 tests/netns/upgrades/test_state.py LEVEL
 """
 import glob
 import json
@@ -11,10 +11,10 @@ import subprocess
 import sys
 from collections.abc import Callable
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../support"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../support"))
 from meshlab import BUILD, IMAGE, MESHD, Lab, wait_for  # noqa: E402
 
-STATE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../state")
+STATE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../state")
 FOLDER = "/var/tmp/mesh-kept-folder"  # It exists only while an archive is made.
 KEPT = {"networks": ("Name", "Id", "IPAM", "Labels", "Options", "ConfigFrom"), "services": ("ID", "Spec", "PreviousSpec"), "secrets": ("ID", "Spec"),
         "configs": ("ID", "Spec")}

@@ -133,7 +133,7 @@ def test_a_dotenv_that_is_named_is_read(lab: Lab, tmp_path: Path) -> None:
     repo, text = Repository(tmp_path), idle("environment: ['V=${WORD:-default} ${MORE:-default}']")
     repo.push({"stack.yml": text, "sub/stack.yml": text, "sub/.env": "MORE=git", "plain.yml": idle()})
     follow(lab, repo.bare)
-    run_commands((Path(__file__).parents[2] / "docs/guides/following.md").read_text(), "WORD=secret")
+    run_commands((Path(__file__).parents[3] / "docs/guides/following.md").read_text(), "WORD=secret")
     assert container(lab)["Env"] == ["V=secret default"]
     [advice] = re.findall(r"is not read, but sets MORE: add (.*)", change("-c", "sub/stack.yml"))
     change(*advice.split())

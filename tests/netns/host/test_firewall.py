@@ -147,7 +147,7 @@ def test_raw(site: Site, tool: str) -> None:
 @each_driver
 def test_the_manuals_example_closes_both_protocols(site: Site) -> None:
     """The router is in the ranges that the example lets in."""
-    manual = (Path(__file__).parents[2] / "docs/operations/firewall.md").read_text()
+    manual = (Path(__file__).parents[3] / "docs/operations/firewall.md").read_text()
     [example] = [block for block in manual.split("```")[1::2] if "--ctorigdstport 5432" in block]
     router = next(m for m in site.node.network.machines if m.name == "router")
     site.node.run("sh", "-ec", example.replace("5432", str(FAR)))

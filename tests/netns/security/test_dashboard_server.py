@@ -40,7 +40,7 @@ def test_a_link_works_once_and_both_secrets_are_needed(lab: Lab) -> None:
 def test_streams_that_close_together_do_not_crash_the_server(lab: Lab, tmp_path: Path) -> None:
     """glibc fills freed memory here, so a use of a freed connection crashes at once."""
     library = tmp_path / "slow_resume.so"
-    subprocess.run([*CC, "-shared", "-fPIC", "-o", library, Path(__file__).parents[1] / "support/slow_resume.c"], check=True)
+    subprocess.run([*CC, "-shared", "-fPIC", "-o", library, Path(__file__).parents[2] / "support/slow_resume.c"], check=True)
     served = serve(lab, "--no-open", LD_PRELOAD=str(library), GLIBC_TUNABLES="glibc.malloc.tcache_count=0:glibc.malloc.perturb=165")
     anna = served.visitor().enter()
     idle = served.threads()
