@@ -13,13 +13,14 @@ lint-scripts:
 	$(Q)/usr/bin/python3 tests/typecheck.py
 # Lines that are newer than this commit may not nest a ?:.
 NESTED_SINCE := d29cbe61
-# clang-tidy checks the lines that are newer than 0.5.0. `make check-lint` has passed on the second commit, which saves `make lint` minutes.
-TIDY_SINCE  := cdb616ca
-TIDY_PASSED ?= cdb616ca
+# clang-tidy checks the lines that are newer than 0.5.0. That takes seconds for each source, so `make lint` reads only
+# the new files, and those that have changed after the second commit. `make check-lint` reads all.
+TIDY_SINCE   := cdb616ca
+TIDY_CHANGED ?= 7fa664fd
 .PHONY: check-lint
 check-lint: ## lint, with clang-tidy on all new code
-	$(THEN) lint TIDY_PASSED=
+	$(THEN) lint TIDY_CHANGED=
 lint-c: $(SKELS) $(addprefix $(B)/gen/,peer.skel.h wrap.skel.h wolfssl_soname.h microhttpd_soname.h)
 	$(Q)clang-format-22 --dry-run -Werror $(call linted,'*.c' '*.h')
 	$(Q)/usr/bin/python3 tests/nested_conditionals.py --since $(NESTED_SINCE)
-	$(Q)/usr/bin/python3 tests/tidy.py --since $(TIDY_SINCE) $(TIDY_PASSED:%=--passed %) -- $(LANGUAGE) $(INCLUDES) $(VERSION_FLAGS) -w
+	$(Q)/usr/bin/python3 tests/tidy.py --since $(TIDY_SINCE) $(TIDY_CHANGED:%=--changed %) -- $(LANGUAGE) $(INCLUDES) $(VERSION_FLAGS) -w

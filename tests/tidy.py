@@ -2,9 +2,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Runs clang-tidy, with the checks of .clang-tidy, on the lines of C that are newer than a commit.
 
-  tests/tidy.py --since COMMIT [--passed COMMIT] -- FLAGS...
+  tests/tidy.py --since COMMIT [--changed COMMIT] -- FLAGS...
 
-It takes seconds for each source. So with --passed it reads only the files that differ from that commit, or that --since lacks.
+It takes seconds for each source. So with --changed it reads only the files that differ from that commit, or that --since lacks.
 """
 import argparse
 import json
@@ -51,14 +51,14 @@ def check(source: str, lines: dict[str, set[int]], flags: list[str]) -> bool:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--since", metavar="COMMIT", required=True)
-    parser.add_argument("--passed", metavar="COMMIT")
+    parser.add_argument("--changed", metavar="COMMIT")
     parser.add_argument("flags", nargs="*")
     args = parser.parse_args()
 
     since = oldest_known(args.since)
     new = {path: lines for path, lines in new_lines(since).items() if lines and not path.startswith(BPF) and Path(path).exists()}
-    if args.passed:
-        wanted = {*new_lines(oldest_known(args.passed)), *git("diff", "--name-only", "-M", "--diff-filter=A", since).splitlines()}
+    if args.changed:
+        wanted = {*new_lines(oldest_known(args.changed)), *git("diff", "--name-only", "-M", "--diff-filter=A", since).splitlines()}
         new = {path: lines for path, lines in new.items() if path in wanted}
 
     by_source: dict[str, dict[str, set[int]]] = {}

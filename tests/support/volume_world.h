@@ -105,7 +105,9 @@ static inline const char *where(const struct world *w, const char *service, uint
 {
 	const struct md_task *t = wanted(w, service, slot);
 	const struct md_node *n = store_get(w->s, STORE_NODE, t->node.s);
-	return n ? n->description.hostname : t->status.err ? t->status.err : t->status.message;
+	if (n)
+		return n->description.hostname;
+	return t->status.err ?: t->status.message;
 }
 
 static inline void assert_says(const char *text, const char *part)
