@@ -291,8 +291,8 @@ static int run(struct cli *c, struct mesh_err *err)
 		return print_cluster(c, answer, err);
 	if (all)
 		return rc;
-	/* A worker or a node outside a cluster knows its own volumes only. */
-	if (err->cause != CAUSE_NOT_MANAGER)
+	/* A worker, a node outside a cluster, or Docker's engine knows its own volumes only. */
+	if (rc != MESH_E_NOT_FOUND && err->cause != CAUSE_NOT_MANAGER)
 		fprintf(stderr, "Only this node's volumes are listed. %s\n", err->msg);
 	*err = (struct mesh_err){ 0 };
 	rc = list_local(c, err);
