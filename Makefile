@@ -6,10 +6,10 @@ DESTDIR ?=
 VERSION := $(shell control/meshd/package/version.sh)
 include base/make.mk base/compiler.mk
 
-PROGRAMS := $(B)/meshd $(B)/meshctl $(B)/mesh-shim $(B)/mesh-registry
+BINARIES := $(B)/meshd $(B)/meshctl $(B)/mesh-shim $(B)/mesh-registry
 .PHONY: all deps clean
 .DEFAULT_GOAL := all
-all: $(PROGRAMS) ## build meshd, meshctl and their helpers into build/
+all: $(BINARIES) ## build meshd, meshctl and their helpers into build/
 
 BASE_SRC    := $(call under,base,*.c)
 DP_SRC      := $(call under,dataplane,*.c)
@@ -46,7 +46,7 @@ $(B)/meshctl: $(call obj,$(CLI_SRC)) $(B)/libbase.a
 $(call obj,$(SHIM_SRC)): ALL_CFLAGS += -ffunction-sections
 $(B)/mesh-shim: $(call obj,$(SHIM_SRC))
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) $(RELRO) -pthread -Wl,--gc-sections $(filter-out -pie,$(CFLAGS) $(LDFLAGS)) -static-pie -o $@ $(if $(SAN),$(LANGUAGE) $(ZEROED) -O2 -g -I. $(SHIM_SRC),$^) $(LIBS_SHIM)
+	$(Q)$(CC) $(RELRO) -pthread -Wl,--gc-sections $(filter-out -pie,$(CFLAGS) $(LDFLAGS)) -static-pie -o $@ $(if $(SAN),$(STANDARD) $(ZEROED) -O2 -g -I. $(SHIM_SRC),$^) $(LIBS_SHIM)
 
 $(B)/mesh-registry: $(call obj,$(REGISTRY_SRC) $(if $(SAN),tests/support/helper_options.c)) $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)

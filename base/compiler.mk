@@ -23,7 +23,7 @@ ifneq ($(SAN),)
 B := build/san-$(subst $(comma),-,$(SAN))
 endif
 
-LANGUAGE := -std=gnu23 -D_GNU_SOURCE
+STANDARD := -std=gnu23 -D_GNU_SOURCE
 # Without this flag, GCC clears only the first member of a union for "= { 0 }". clang always clears all of it.
 ZEROED := $(if $(filter gcc,$(COMPILER)),-fzero-init-padding-bits=all)
 # A newer compiler has new warnings, so they are errors only with WERROR=1. CI and `make quick` set that.
@@ -42,7 +42,7 @@ cflags_of = $(shell $(TOOL_PREFIX)pkg-config --cflags $(1) 2>/dev/null)
 libs_of   = $(shell $(TOOL_PREFIX)pkg-config --libs $(1) 2>/dev/null)
 # libnl's headers stand in a folder of their own.
 INCLUDES := -I. -I$(B)/gen $(call cflags_of,libnl-3.0)
-ALL_CFLAGS := $(LANGUAGE) $(ZEROED) -fno-strict-aliasing $(HARDEN) $(FORTIFY) $(WARN) $(INCLUDES) -MMD -MP $(CPPFLAGS) $(CFLAGS)
+ALL_CFLAGS := $(STANDARD) $(ZEROED) -fno-strict-aliasing $(HARDEN) $(FORTIFY) $(WARN) $(INCLUDES) -MMD -MP $(CPPFLAGS) $(CFLAGS)
 ALL_LDFLAGS := -Wl,--as-needed -pthread -pie $(RELRO) $(CFLAGS) $(LDFLAGS)
 ifneq ($(SAN),)
 ALL_CFLAGS += -fsanitize=$(SAN) -fno-sanitize-recover=all -fno-omit-frame-pointer

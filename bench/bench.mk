@@ -52,7 +52,7 @@ bench-peers: deps
 # The server of the demo image, for paths that end at no task.
 $(B)/bench/echo-server: tests/images/echo.c
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) $(LANGUAGE) -O2 -Wall -o $@ $<
+	$(Q)$(CC) $(STANDARD) -O2 -Wall -o $@ $<
 .PHONY: bench-through
 bench-through: deps ## CPU time through real daemons and tasks, beside routing and a model of Swarm (ROUNDS=200)
 	$(THEN) run-bench-through

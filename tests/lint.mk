@@ -23,4 +23,4 @@ check-lint: ## lint, with clang-tidy on all new code
 lint-c: $(SKELS) $(addprefix $(B)/gen/,peer.skel.h wrap.skel.h wolfssl_soname.h microhttpd_soname.h)
 	$(Q)clang-format-22 --dry-run -Werror $(call linted,'*.c' '*.h')
 	$(Q)/usr/bin/python3 tests/nested_conditionals.py --since $(NESTED_SINCE)
-	$(Q)/usr/bin/python3 tests/tidy.py --since $(TIDY_SINCE) $(TIDY_CHANGED:%=--changed %) -- $(LANGUAGE) $(INCLUDES) $(VERSION_FLAGS) -w
+	$(Q)/usr/bin/python3 tests/tidy.py --since $(TIDY_SINCE) $(TIDY_CHANGED:%=--changed %) -- $(STANDARD) $(INCLUDES) $(VERSION_FLAGS) -w

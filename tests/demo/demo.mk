@@ -10,6 +10,6 @@ run-demo: $(if $(wildcard $(LIBS)),all,demo-programs) images
 # The copies are older than any source, so that every other target replaces them.
 demo-programs: $(MACHINE_DRIVERS)
 	$(THEN) B=$(B)/demo CFLAGS='$(DEMO_CFLAGS)' all
-	$(Q)install -t $(B) $(PROGRAMS:$(B)/%=$(B)/demo/%) && touch -d @1 $(PROGRAMS)
+	$(Q)install -t $(B) $(BINARIES:$(B)/%=$(B)/demo/%) && touch -d @1 $(BINARIES)
 demo-down: ## remove the demo's cluster
 	$(Q)$(B)/meshctl lab down --name demo
