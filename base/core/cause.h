@@ -101,6 +101,8 @@ enum cause : uint32_t {
 	CAUSE_TIME_LIMIT,
 	/* A task has ended with its machine, which did not shut down in order. */
 	CAUSE_MACHINE_CRASH,
+	/* The leader refuses a node for its version. */
+	CAUSE_TOO_OLD,
 };
 
 /* Our child programs name a cause by a line of their standard error: this, and its number. */

@@ -4,6 +4,7 @@
 #include "base/os/clock.h"
 #include "base/core/mem.h"
 #include "control/doctor/findings.h"
+#include "control/model/wire/too_old.h"
 
 #define CLOCK_WARN_NS (500 * NS_PER_MS)
 #define CLOCK_BAD_NS (5 * NS_PER_SEC)
@@ -453,6 +454,10 @@ void doctor_find(const struct doctor_node *nodes, size_t n, uint32_t port, struc
 	struct survey sv = { nodes, n, port, out };
 	for (size_t i = 0; i < n; i++) {
 		size_t before = out->n;
+		if (nodes[i].error && nodes[i].too_old) {
+			finding_add(out, FINDING_ERROR, FOUND_NODE, nodes[i].hostname, TOO_OLD_MEND, TOO_OLD_FINDING);
+			continue;
+		}
 		if (nodes[i].error && nodes[i].shut_down) {
 			finding_add(out, FINDING_ERROR, FOUND_NODE, nodes[i].hostname,
 			            "wait for its boot, or switch it on",

@@ -60,6 +60,7 @@ struct doctor_node {
 	node_id id;
 	const char *hostname;
 	bool manager, down, shut_down;
+	bool too_old;      /* The leader refuses it for its version. */
 	const char *error; /* why there is no report; NULL: there is one */
 	bool reconnects;   /* its connection has ended or was missing, but the leader counts it as ready */
 	int64_t offset_ns; /* the node's clock minus the manager's */

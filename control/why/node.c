@@ -3,6 +3,7 @@
 #include "control/model/nodes/reboot.h"
 #include "control/model/nodes/replace.h"
 #include "control/why/inquiry.h"
+#include "control/model/wire/too_old.h"
 
 /* Returns the word by which a command names the node. */
 static const char *node_argument(struct inquiry *q, const struct md_node *n)
@@ -23,7 +24,11 @@ static void assess_presence(struct inquiry *q, const struct md_node *n)
 	const char *host = node_argument(q, n);
 	struct finding *f;
 
-	if (n->status.state != MD_NODE_READY && n->description.leaving) {
+	if (n->status.cause == CAUSE_TOO_OLD) {
+		f = why_add(q, FINDING_ERROR, FOUND_DOWN, TOO_OLD_FINDING);
+		why_show_hurt(q, f, n);
+		finding_mend(f, TOO_OLD_MEND);
+	} else if (n->status.state != MD_NODE_READY && n->description.leaving) {
 		f = why_add(q, FINDING_ERROR, FOUND_DOWN, "the machine has shut down in order, and is not back yet");
 		why_await_boot(q, f, n);
 		why_show_hurt(q, f, n);

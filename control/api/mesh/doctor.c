@@ -360,6 +360,7 @@ static void add_node(struct visit *v, struct store *s, const struct md_node *n, 
 		                 .manager = n->manager != NULL,
 		                 .down = md_node_absent(n) || n->description.leaving,
 		                 .shut_down = n->description.leaving,
+		                 .too_old = n->status.cause == CAUSE_TOO_OLD,
 		                 .error = "no report in time" };
 	mesh_id_set(d.id.s, n->meta.id);
 	add_shadowed(s, &d, &n->description);

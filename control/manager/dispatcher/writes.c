@@ -76,11 +76,20 @@ static int64_t liveness(struct disp *d, struct session *s, struct presence_now i
 	return judged_at < next ? judged_at : next;
 }
 
+static enum cause cause_of(const struct session *s, const struct md_node *n, int state)
+{
+	if (s->is.refused)
+		return CAUSE_TOO_OLD;
+	if (state != MD_NODE_DISCONNECTED)
+		return CAUSE_OTHER;
+	return was_too_old(n) && s->is.reached ? CAUSE_TOO_OLD : CAUSE_NO_HEARTBEAT;
+}
+
 /* The message of a node's status, for a state. Caller frees. */
 static char *message_of(const struct disp *d, const struct session *s, const struct md_node *n, int state)
 {
 	char time[CLOCK_TEXT_MAX];
-	if (s->is.refused || (state == MD_NODE_DISCONNECTED && was_too_old(n) && s->is.reached)) {
+	if (cause_of(s, n, state) == CAUSE_TOO_OLD) {
 		struct mesh_err why = { 0 };
 		(void)too_old_fail(&why, "refused: this node", NULL);
 		return xstrdup(why.msg);
@@ -118,7 +127,7 @@ static void write_node(const struct disp *d, struct session *s, struct store_tx 
 	if (s->is.heard_at == PRESENCE_NEVER)
 		want = n->status.state; /* joined, but never connected: its state stays as created */
 	/* A message of others, such as why the node was demoted, stays while its state does. */
-	bool ours = n->status.cause == CAUSE_NO_HEARTBEAT;
+	bool ours = n->status.cause == CAUSE_NO_HEARTBEAT || n->status.cause == CAUSE_TOO_OLD;
 	CLEAN_FREE char *message = want != n->status.state || ours || s->is.refused ? message_of(d, s, n, want) : NULL;
 	/* Fields that managers decide stay; the node's address, state and description are replaced. */
 	bool news = want != n->status.state || (message && !streq(message, n->status.message)) ||
@@ -132,7 +141,7 @@ static void write_node(const struct disp *d, struct session *s, struct store_tx 
 	e->unheard &= !s->met;
 	if (message) {
 		str_set(&e->status.message, message);
-		e->status.cause = want == MD_NODE_DISCONNECTED ? CAUSE_NO_HEARTBEAT : CAUSE_OTHER;
+		e->status.cause = cause_of(s, n, want);
 	}
 	e->status.state = want;
 	if (s->addr)

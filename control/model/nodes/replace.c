@@ -57,6 +57,11 @@ static char *reason(const struct md_service *s, const struct md_task *t, const s
 char *md_replace_why(const struct md_service *s, const struct md_task *t, const struct md_node *n, const char *ref)
 {
 	const char *host = md_node_name(n);
+	if (n->status.cause == CAUSE_TOO_OLD && n->status.state != MD_NODE_DOWN)
+		return xasprintf("node %s is refused for its version: the task stays until that node is upgraded; to "
+		                 "replace it: "
+		                 "meshctl node update --availability drain %s",
+		                 host, ref);
 	if (n->description.leaving)
 		return xasprintf("node %s has shut down: the task has stopped with it", host);
 	CLEAN_FREE char *rest = reason(s, t, n, ref);

@@ -6,6 +6,9 @@
 
 /* STORE_LEVEL_OLDEST is its level. */
 #define OLDEST_VERSION "0.5.0"
+/* why and doctor say this of a refused node. */
+#define TOO_OLD_FINDING "the leader refuses the node, because its meshd is older than " OLDEST_VERSION
+#define TOO_OLD_MEND "upgrade meshd on that machine to " OLDEST_VERSION "; until then its tasks stay as they are"
 
 /*
  * Returns MESH_E_VERSION, after which every earlier version keeps its state and its tasks, and calls again.

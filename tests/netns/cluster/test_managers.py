@@ -352,8 +352,13 @@ def test_a_node_before_the_last_release_is_refused(fresh_lab):
     l.verb("start", 2)
     wait_for(lambda: "upgrade that node to 0.5.0 first" in l.log(2, since[2]), 30, "n2 to log the refusal")
     assert l.get(1, "/nodes/n2")["Status"]["State"] != "ready"
+    wait_for(lambda: "older than 0.5.0" in l.get(1, "/nodes/n2")["Status"]["Message"], 30, "the node's status to name the refusal")
+    for command in ("why", "n2"), ("doctor",):
+        said = l.meshctl(1, *command, rc=1).stdout
+        assert "upgrade meshd on that machine to 0.5.0" in " ".join(said.split()) and "node rm" not in said, said
 
     l.verb("stop", 2)
     l.env["MESHD"] = MESHD
     l.verb("start", 2)
     l.wait_nodes()
+    assert "refuses" not in l.meshctl(1, "why", "n2", rc=None).stdout

@@ -727,6 +727,7 @@ static void assert_awaits_upgrade(const struct cluster *c)
 {
 	assert_int_equal(status(c, 1)->state, MD_NODE_DISCONNECTED);
 	assert_non_null(strstr(status(c, 1)->message, "upgrade that node to 0.5.0 first"));
+	assert_int_equal(status(c, 1)->cause, CAUSE_TOO_OLD);
 	assert_int_equal(tasks(c, "web"), 1);
 	assert_int_equal(c->traffic[1], DP_SERVING);
 }

@@ -9,7 +9,8 @@ static void assert_names_the_way(const struct mesh_err *err, const char *beginni
 {
 	assert_int_equal(err->code, MESH_E_VERSION);
 	assert_true(starts_with(err->msg, beginning));
-	assert_non_null(strstr(err->msg, "upgrade that node to 0.5.0 first, or install "));
+	assert_non_null(strstr(err->msg, "upgrade that node to 0.5.0 first"));
+	assert_null(strstr(err->msg, "install"));
 }
 
 static void a_session_needs_the_level_of_the_oldest_version(void **)
