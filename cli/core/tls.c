@@ -18,6 +18,7 @@
 #include <wolfssl/wolfcrypt/ecc.h>
 #include <wolfssl_soname.h>
 
+#include "base/core/buf.h"
 #include "base/core/mem.h"
 
 #define CHUNK_BYTES (16u << 10)
@@ -234,13 +235,25 @@ static int load_files(WOLFSSL_CTX *ctx, struct mesh_err *err)
 	return 0;
 }
 
-static int check_name(WOLFSSL *ssl, const char *host, struct mesh_err *err)
+static bool has_name(WOLFSSL_X509 *cert, const char *host)
 {
 	uint8_t ip[16];
-	bool is_ip = inet_pton(AF_INET, host, ip) == 1 || inet_pton(AF_INET6, host, ip) == 1;
+	if (inet_pton(AF_INET, host, ip) == 1)
+		return w.wolfSSL_X509_check_ip_asc(cert, host, 0) == WOLFSSL_SUCCESS;
+	if (inet_pton(AF_INET6, host, ip) != 1)
+		return w.wolfSSL_X509_check_host(cert, host, strlen(host), 0, NULL) == WOLFSSL_SUCCESS;
+
+	/* wolfSSL compares texts, and writes an IPv6 address with all its digits, in capitals. */
+	CLEAN_BUF struct buf full = { 0 };
+	for (size_t i = 0; i < sizeof(ip); i += 2)
+		buf_printf(&full, "%s%02X%02X", i ? ":" : "", ip[i], ip[i + 1]);
+	return w.wolfSSL_X509_check_ip_asc(cert, buf_str(&full), 0) == WOLFSSL_SUCCESS;
+}
+
+static int check_name(WOLFSSL *ssl, const char *host, struct mesh_err *err)
+{
 	WOLFSSL_X509 *cert = w.wolfSSL_get_peer_certificate(ssl);
-	bool ok = cert && (is_ip ? w.wolfSSL_X509_check_ip_asc(cert, host, 0)
-	                         : w.wolfSSL_X509_check_host(cert, host, strlen(host), 0, NULL)) == WOLFSSL_SUCCESS;
+	bool ok = cert && has_name(cert, host);
 
 	if (cert)
 		w.wolfSSL_X509_free(cert);

@@ -214,6 +214,17 @@ def test_the_daemons_certificate_must_have_the_name(far):
     assert "127.0.0.9" in far.client("docker", "ps", env=env, rc=1).stderr
 
 
+def test_tls_to_an_ipv6_address(fresh_lab):
+    """The certificate has the address at which the daemon is reached. The second one only leads there."""
+    lab = fresh_lab(nodes=1, images=False, plane="nft", env={"MESHD_API": "tcp://[::]:2376"})
+    lab.meshctl(1, "user", "add", "-o", f"{lab.config}/anna", "anna")
+    lab.node_exec(1, "ip", "route", "add", "local", "2001:db8::/64", "dev", "lo")
+    lab.node_exec(1, "nft", "table ip6 t { chain o { type nat hook output priority -100; ip6 daddr 2001:db8::ac dnat to 2001:db8::ab; }; }")
+    for address, status in ("2001:db8::ab", 0), ("2001:db8::ac", 1):
+        p = lab.node_exec(1, "env", "DOCKER_TLS_VERIFY=1", f"DOCKER_CERT_PATH={lab.config}/anna", MESHCTL, "-H", f"tcp://[{address}]:2376", "node", "ls", rc=status)
+        assert (f"is not for {address}" in p.stderr) == bool(status), p.stderr
+
+
 def test_without_tls_on_loopback_only(far, run):
     assert far.node_exec(1, "docker", "-H", "tcp://127.0.0.1:2375", "ps", "-q").stdout.strip() == far.cid[:12]
     assert far.node_exec(1, "docker", "-H", "tcp://127.0.0.1:2375", "exec", "-i", "db", "cat", stdin="to the end").stdout == "to the end"
