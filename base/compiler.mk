@@ -32,17 +32,17 @@ WARN_ERROR := $(if $(filter 1,$(WERROR)),-Werror)
 WARN := -Wall -Wextra $(WARN_ERROR) -Wstrict-prototypes -Wmissing-prototypes -Wshadow -Wpointer-arith \
         -Wwrite-strings -Wvla -Wundef -Wno-missing-field-initializers -Wno-missing-braces -Wno-format-truncation
 CFLAGS ?= -O2 -g
-# The C library checks sizes only in optimised code, and the sanitizers have checks of their own.
-UNOPTIMISED := $(filter -O0,$(lastword -O0 $(filter -O%,$(CFLAGS))))
-FORTIFY := $(if $(SAN)$(UNOPTIMISED)$(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
-HARDEN  := -fPIE -fstack-protector-strong -fstack-clash-protection
+# -fhardened leaves out what the caller's flags exclude. The sanitizers have their own checks of sizes.
+HARDEN_gcc   := -fhardened -Wno-hardened $(if $(SAN),-U_FORTIFY_SOURCE)
+HARDEN_clang := -fstack-protector-strong -fstack-clash-protection $(if $(SAN)$(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-D_FORTIFY_SOURCE=3)
+HARDEN  := -fPIE $(HARDEN_$(COMPILER))
 RELRO   := -Wl,-z,relro,-z,now,-z,noexecstack
 
 cflags_of = $(shell $(TOOL_PREFIX)pkg-config --cflags $(1) 2>/dev/null)
 libs_of   = $(shell $(TOOL_PREFIX)pkg-config --libs $(1) 2>/dev/null)
 # libnl's headers stand in a folder of their own.
 INCLUDES := -I. -I$(B)/gen $(call cflags_of,libnl-3.0)
-ALL_CFLAGS := $(STANDARD) $(ZEROED) -fno-strict-aliasing $(HARDEN) $(FORTIFY) $(WARN) $(INCLUDES) -MMD -MP $(CPPFLAGS) $(CFLAGS)
+ALL_CFLAGS := $(STANDARD) $(ZEROED) -fno-strict-aliasing $(HARDEN) $(WARN) $(INCLUDES) -MMD -MP $(CPPFLAGS) $(CFLAGS)
 ALL_LDFLAGS := -Wl,--as-needed -pthread -pie $(RELRO) $(CFLAGS) $(LDFLAGS)
 ifneq ($(SAN),)
 ALL_CFLAGS += -fsanitize=$(SAN) -fno-sanitize-recover=all -fno-omit-frame-pointer

@@ -6,7 +6,7 @@ SAN_CC  ?= $(CLANG)
 SAN_OPT ?= -O0 -g1
 # pointer-overflow: clang reports NULL + 0, the end of every empty vector. function: callbacks take typed pointers for void *.
 SANITIZE := -fsanitize=address,undefined -fno-sanitize=pointer-overflow,function -fno-sanitize-recover=all
-SAN_CFLAGS = $(filter-out $(ZEROED) $(CFLAGS) $(FORTIFY) -fPIE -fstack-clash-protection,$(ALL_CFLAGS)) $(SAN_OPT) $(SANITIZE) -DSTATIC_SHIM='"$(B)/mesh-shim"'
+SAN_CFLAGS = $(filter-out $(ZEROED) $(CFLAGS) $(HARDEN),$(ALL_CFLAGS)) $(SAN_OPT) $(SANITIZE) -DSTATIC_SHIM='"$(B)/mesh-shim"'
 # -no-pie: a test would have 300 000 relocations for the sanitizers' data, which slow its link and each start.
 SAN_LINK = $(SAN_CC) $(filter-out $(CFLAGS),$(ALL_LDFLAGS)) $(SANITIZE) -no-pie -fuse-ld=lld -Wl,-O0,--threads=1,--build-id=none -o $@ $(filter %.o,$^) $(filter %.a,$^)
 sanitized = $(patsubst $(B)/%,$(S)/%,$(1))

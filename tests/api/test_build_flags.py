@@ -29,8 +29,8 @@ def test_each_command_has_the_callers_flags_and_meshds_own(given_by: str, tmp_pa
     links = [set(words) for words in run if "-c" not in words]
     assert compiles and len(links) == 4
     for words in compiles:
-        assert {"nice", "-O1", "-D_FORTIFY_SOURCE=3", "-fPIE", "-D_GNU_SOURCE"} <= words
-        assert not {"-O2", "-D_FORTIFY_SOURCE=2"} & words
+        assert {"nice", "-O1", "-D_FORTIFY_SOURCE=3", "-fPIE", "-fhardened", "-D_GNU_SOURCE"} <= words
+        assert "-O2" not in words
     for words in links:
         assert {"nice", "-O1", "-Wl,--build-id=sha1", "-pthread", "-Wl,-z,relro,-z,now,-z,noexecstack"} <= words
         assert {"-pie", "-static-pie"} & words

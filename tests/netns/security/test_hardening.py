@@ -20,5 +20,5 @@ def test_a_program_is_hardened(name: str) -> None:
     assert ("INTERP" not in elf) == (name == "mesh-shim")
     # The debugging information has the options with which the files were compiled. Some builds of libgcc have it too.
     options = {o for o in re.findall(rb"GNU C\d\w [^\0]*", path.read_bytes()) if b"-fbuilding-libgcc" not in o}
-    assert options and all(b"-fstack-clash-protection" in o and b"-fPIE" in o for o in options), options
+    assert options and all(b"-fhardened" in o and b"-fPIE" in o for o in options), options
     assert all(o.split()[1] == b"C23" and b"-fzero-init-padding-bits=all" in o for o in options), options
