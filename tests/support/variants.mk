@@ -29,7 +29,7 @@ $(N)/meshd: $(call obj,control/meshd/main.c) $(N)/libdataplane.a $(LIBS) | $(B)/
 WITHOUT := $(foreach f,follow pools door,$(B)/without-$(f)/meshd)
 $(WITHOUT): $(B)/without-%/meshd: control/features/table.c $(B)/meshd
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)sed 's/\tX($*)//' $< | $(CC) $(ALL_CFLAGS) -MF /dev/null -xc - -xnone $(ALL_LDFLAGS) $(FAST_LINK) -s -o $@ \
+	$(Q)sed 's/\tX($*)//' $< | $(CC) $(filter-out -fhardened,$(ALL_CFLAGS)) -MF /dev/null -xc - -xnone $(ALL_LDFLAGS) $(FAST_LINK) -s -o $@ \
 	  $(call obj,$(filter-out $< control/features/$*/%,$(MESHD_SRC))) $(LIBS_ALL)
 	$(Q)ln -sf ../mesh-shim $(@D)/mesh-shim
 
