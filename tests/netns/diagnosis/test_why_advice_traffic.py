@@ -106,7 +106,7 @@ def test_advice_gives_a_task_with_its_own_route_a_way_out(one: Any) -> None:
     networks(one)
     Path(one.config, "index.html").touch()
     one.spawn(0, "busybox", "httpd", "-f", "-p", "8000", "-h", one.config)
-    gateway = one.get(1, "/networks/inner")["IPAM"]["Config"][0]["Gateway"]
+    gateway = wait_for(lambda: one.get(1, "/networks/inner")["IPAM"]["Config"], 10, "the network to get its subnet")[0]["Gateway"]
     start(one, "app", "--network inner --cap-add NET_ADMIN " + until_answered(f"{one.client_addr}; ip route add default via {gateway}"))
     obey(one, "app", "internal", NETWORK="front")
     wait_well(one, "app", "sleep")
