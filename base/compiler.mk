@@ -31,6 +31,8 @@ WERROR ?= $(if $(filter quick,$(MAKECMDGOALS)),1,0)
 WARN_ERROR := $(if $(filter 1,$(WERROR)),-Werror)
 WARN := -Wall -Wextra $(WARN_ERROR) -Wstrict-prototypes -Wmissing-prototypes -Wshadow -Wpointer-arith \
         -Wwrite-strings -Wvla -Wundef -Wno-missing-field-initializers -Wno-missing-braces -Wno-format-truncation
+# clang mistakes the kernel's NLMSG_OK and texts that are joined with a macro for faults.
+WARN += $(if $(filter clang,$(COMPILER)),-Wno-sign-compare -Wno-string-concatenation)
 CFLAGS ?= -O2 -g
 # -fhardened leaves out what the caller's flags exclude. The sanitizers have their own checks of sizes.
 HARDEN_gcc   := -fhardened -Wno-hardened $(if $(SAN),-U_FORTIFY_SOURCE)
