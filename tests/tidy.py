@@ -7,8 +7,8 @@
 It takes seconds for each source. So with --changed it reads only the files that differ from that commit, or that --since lacks.
 """
 import argparse
-import json
 import os
+import re
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -34,18 +34,22 @@ def source_with(path: str) -> str | None:
     return path
 
 
-def ranges(lines: set[int]) -> list[list[int]]:
-    firsts = sorted(line for line in lines if line - 1 not in lines)
-    lasts = sorted(line for line in lines if line + 1 not in lines)
-    return [list(pair) for pair in zip(firsts, lasts)]
+def new_faults(printed: str, lines: dict[str, set[int]]) -> list[str]:
+    """Returns the errors in these lines, each with its notes. --line-filter would also pass an old line to which a new one leads."""
+    found = []
+    for text in re.split(r"^(?=\S+:\d+:\d+: error: )", printed, flags=re.M)[1:]:
+        path, line = text.split(":")[:2]
+        if int(line) in lines.get(os.path.relpath(path), ()) or "[clang-diagnostic-error]" in text:
+            found.append(text)
+    return found
 
 
 def check(source: str, lines: dict[str, set[int]], flags: list[str]) -> bool:
-    only = json.dumps([{"name": path, "lines": ranges(new)} for path, new in lines.items()])
-    p = subprocess.run(["clang-tidy-22", "--quiet", f"--line-filter={only}", source, "--", *flags], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    if p.returncode:
-        print(p.stdout, end="", flush=True)
-    return p.returncode == 0
+    p = subprocess.run(["clang-tidy-22", "--quiet", source, "--", *flags], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    has_crashed = p.returncode and ": error: " not in p.stdout
+    faults = [p.stdout] if has_crashed else new_faults(p.stdout, lines)
+    print(*faults, sep="", end="", flush=True)
+    return not faults
 
 
 def main() -> int:
