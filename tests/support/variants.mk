@@ -34,11 +34,11 @@ $(WITHOUT): $(B)/without-%/meshd: control/features/table.c $(B)/meshd
 	$(Q)ln -sf ../mesh-shim $(@D)/mesh-shim
 
 # Daemons of other levels (control/manager/store/level.c): one that is refused as too old, and one of the next level.
-$(patsubst %,$(B)/before/level-%.o,22 23 24): $(B)/before/level-%.o: control/manager/store/level.c
+$(patsubst %,$(B)/before/level-%.o,22 23 25): $(B)/before/level-%.o: control/manager/store/level.c
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(ALL_CFLAGS) -DSTORE_LEVEL=$* -c -o $@ $<
 $(B)/before/meshd: $(B)/before/level-22.o
-$(B)/after/meshd: $(B)/before/level-24.o
+$(B)/after/meshd: $(B)/before/level-25.o
 $(B)/before/meshd $(B)/after/meshd: $(call obj,control/meshd/main.c) $(LIBS) | $(B)/mesh-shim
 	@echo "  LINK  $@"; mkdir -p $(@D)
 	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)

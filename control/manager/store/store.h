@@ -55,6 +55,8 @@ void store_free(struct store *s);
 extern const unsigned store_level_known; /* of this program */
 /* This is the level of 0.5.0, the oldest version that works together with this one. */
 constexpr unsigned STORE_LEVEL_OLDEST = 23;
+/* The leader stores what this level adds only when store_level() has reached it. */
+constexpr unsigned STORE_LEVEL_DATA = 24;
 /* Is a node of this level refused? */
 bool store_level_too_old(unsigned level);
 /* What all managers of the cluster understand. It never falls. A program that knows less cannot read the store. */
