@@ -16,6 +16,7 @@ from .rows import Rows
 from .site import Site
 from .stacks import OUTSIDE_PORT, Call, Stack
 from .traffic import Request
+from .workers import Beat
 
 TIMEOUT_S = 12 * SLOW
 
@@ -26,6 +27,7 @@ class Clients:
         self.rows = {(stack.name, store): Rows() for stack in stacks for store in stack.stores}
         self.calls = [(stack, call) for stack in stacks for call in stack.calls()]
         self.requests: list[Request] = []
+        self.beats: list[Beat] = []
         self.hurried = threading.Condition()
         self.ended = False
         self.turns = itertools.count()
@@ -106,7 +108,8 @@ class Clients:
         return rows
 
     def serve_outside(self) -> http.server.ThreadingHTTPServer:
-        """The hosts outside answer every GET. At /STACK/STORE they hand out rows to jobs, and learn who has taken them."""
+        """The hosts outside answer every GET. At /STACK/STORE they hand out rows to jobs, and learn who has taken them.
+        Workers post to /STACK/worker/TASK."""
         clients = self
 
         class Handler(http.server.BaseHTTPRequestHandler):
@@ -124,8 +127,11 @@ class Clients:
                 self.answer(clients.rows[stack, store].send() if store else "outside\n")
 
             def do_POST(self) -> None:
-                stack, store, row, member = self.path[1:].split("/")
-                clients.rows[stack, store].acknowledge(row, member, clients.site.now())
+                match self.path[1:].split("/"):
+                    case [stack, "worker", task]:
+                        clients.beats.append(Beat(stack, task, clients.site.now()))
+                    case [stack, store, row, member]:
+                        clients.rows[stack, store].acknowledge(row, member, clients.site.now())
                 self.answer("")
 
         class Server(http.server.ThreadingHTTPServer):

@@ -51,13 +51,13 @@ class Computer(Machine):
         return self.daemon is not None and self.daemon.poll() is None
 
     # --- power and cable
-    def power_on(self, plugged: bool = True) -> None:
+    def power_on(self) -> None:
         run("ip", "netns", "add", os.path.basename(self.netns))
         self.sysctl("net.ipv6.conf.default.accept_dad=0")
         self.network.plug(self, "eth0", f"{self.address}/24" + f" {self.address6}/64" * self.ipv6, self.switch)
         self.ip("link set lo up", f"link set eth0 address 02:00:00:00:00:{self.number:02x}")
         self.gateway("192.0.2.1", *["2001:db8:1::1"] * self.ipv6)
-        self.set_cable(plugged)
+        self.set_cable(True)
 
         (self.folder / "boot_id").write_text(f"{uuid.uuid4()}\n")
         self.boot = self.spawn("unshare", "--mount", "--propagation", "slave", "--pid", "--kill-child", "--mount-proc", "sh", "-c", INIT, str(self.folder),

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Makes the image walk:VERSION: the demo image with the walk's program.
+# Makes the image walk:VERSION: the demo image with the walk's program. It declares the volume /declared, which most services leave empty.
 #   tests/walk/image.sh DEMO.tar VERSION OUTPUT.tar
 set -eu
 work=$(mktemp -d)
@@ -14,6 +14,6 @@ tar -C "$work" -cf "$work/layer.tar" --mtime=@1700000000 --owner=0 --group=0 bin
 
 skopeo copy -q "docker-archive:$1:mesh-demo:$2" "oci:$work/oci:walk"
 umoci raw add-layer --image "$work/oci:walk" "$work/layer.tar"
-umoci config --image "$work/oci:walk" --config.cmd /bin/walk
+umoci config --image "$work/oci:walk" --config.cmd /bin/walk --config.volume /declared
 skopeo copy -q "oci:$work/oci:walk" "docker-archive:$work/image.tar:walk:$2"
 mv "$work/image.tar" "$3"

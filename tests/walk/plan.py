@@ -5,10 +5,14 @@ import random
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import asdict, dataclass, replace
 
-from .stacks import BREAKAGES, FEATURES, NAMES, NEEDS, SWITCHES, Stack
+from .stacks import BREAKAGES, FEATURES, NAMES, NEEDS, SINGLE_STORES, SWITCHES, Stack
 
 CLUSTER_FEATURES = ["IPv6", "short DNS timeouts"]
-STORES = ("volumes", "folders", "members", "sleep")
+STORES = (*SINGLE_STORES, "members")
+# The last release loses the rows of these, so no step comes between the upgrades of the nodes.
+KEPT_BY_THIS_RELEASE = "absolute paths", "declared volumes"
+# The last release splits the rows of these at once.
+NEEDS_THIS_RELEASE = "replicas on one volume"
 NODES = 3
 START_AND_END_S = 25
 
@@ -28,6 +32,8 @@ KINDS = {
     "deploy": Kind(10, older=True),
     "deploy broken": Kind(30),
     "deploy elsewhere": Kind(6),
+    "name other data": Kind(3, tuple(SINGLE_STORES), alone=True),
+    "deploy a second stack": Kind(3, ("folders",), alone=True),
     "roll back": Kind(8, older=True),
     "scale": Kind(5, older=True),
     "scale to 0 and back": Kind(10),
@@ -154,6 +160,9 @@ def draw_step(rnd: random.Random, kind: str, stack: Stack) -> Step:
             return Step(kind, stack.name, rnd.choice(["", server]), how=rnd.choice(["release", "release", "image", rnd.choice(SWITCHES)]))
         case "deploy broken":
             return Step(kind, stack.name, replicated, how=rnd.choice(BREAKAGES))
+        case "name other data":
+            single = rnd.choice([name for name in stack.stores if name != "kv"])
+            return Step(kind, stack.name, single, how=rnd.choice(["other", "./other", "/srv/other"]))
         case "scale":
             return Step(kind, stack.name, rnd.choice(["web", "api"]), number=rnd.randint(2, 4))
         case "scale to 0 and back":
@@ -187,9 +196,10 @@ def draw_steps(rnd: random.Random, stacks: list[Stack], kinds: list[str]) -> Ite
     """A short step is drawn more often than a long one. A removed stack is soon deployed again."""
     older = rnd.sample(range(NODES), NODES) if "upgrade" in kinds else []
     kinds = [kind for kind in kinds if kind != "upgrade" and able(stacks, kind)]
+    may_lose_rows = any(stack.has(feature) for stack in stacks for feature in KEPT_BY_THIS_RELEASE)
     for node in older:
         yield Step("upgrade", node=node)
-        if node != older[-1] and (choices := [kind for kind in kinds if KINDS[kind].older]):
+        if node != older[-1] and not may_lose_rows and (choices := [kind for kind in kinds if KINDS[kind].older]):
             kind = rnd.choice(choices)
             yield draw_step(rnd, kind, rnd.choice(able(stacks, kind)))
 
@@ -211,9 +221,10 @@ def draw_steps(rnd: random.Random, stacks: list[Stack], kinds: list[str]) -> Ite
 def draw(seed: int, minutes: float) -> Plan:
     """A longer plan of a seed begins with the shorter one."""
     rnd = random.Random(seed)
-    features = [f for f in FEATURES if rnd.random() < (0.3 if NEEDS.get(f) == "members" else 0.6)]
-    stacks = [draw_stack(rnd, name, features) for name in NAMES[:rnd.choice([1, 1, 2])]]
     kinds = [kind for kind in KINDS if kind == "deploy" or rnd.random() < (0.25 if kind == "upgrade" else 0.5)]
+    possible = [f for f in FEATURES if f != NEEDS_THIS_RELEASE or "upgrade" not in kinds]
+    features = [f for f in possible if rnd.random() < (0.3 if NEEDS.get(f) == "members" else 0.6)]
+    stacks = [draw_stack(rnd, name, features) for name in NAMES[:rnd.choice([1, 1, 2])]]
     cluster = tuple(f for f in CLUSTER_FEATURES if rnd.random() < 0.4)
     drivers = tuple(rnd.sample(["ebpf", "ebpf", "nft"], NODES))
 

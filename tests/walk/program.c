@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The program in the walk's tasks: an HTTP server with a thread for each connection, or a job. Each answer begins with
- * the line "HOSTNAME RELEASE".
+ * The program in the walk's tasks: an HTTP server with a thread for each connection, a job, or a worker. Each answer
+ * begins with the line "HOSTNAME RELEASE". With $CODE, that line ends with the text of the file "main" in that directory.
  *
  *   GET  /, /slow              nothing more; /slow takes 300 ms
  *   GET  /health, /ready       503 while the program is told to be sick, or unready
@@ -26,6 +26,7 @@
 #include <string.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define CALL_S 8
@@ -212,12 +213,43 @@ static int list_rows(FILE *out)
 	return 200;
 }
 
+/* It is read for each request, as PHP's code is. */
+static void put_code(FILE *out)
+{
+	char path[256];
+	snprintf(path, sizeof(path), "%s/main", env("CODE", ""));
+	FILE *code = fopen(path, "re");
+	if (!code) {
+		fputs(" code/none", out);
+		return;
+	}
+
+	putc(' ', out);
+	copy(code, out);
+	fclose(code);
+}
+
+/* Python leaves such a file beside its code. */
+static bool leave_cache(void)
+{
+	char path[256];
+	snprintf(path, sizeof(path), "%s/__pycache__", env("CODE", ""));
+	if (mkdir(path, 0755) && errno != EEXIST)
+		return false;
+
+	snprintf(path, sizeof(path), "%s/__pycache__/main.pyc", env("CODE", ""));
+	return append(path, "compiled");
+}
+
 static int respond(const char *method, const char *path, FILE *out)
 {
 	const char *rest;
 	while (told("hang"))
 		usleep(100000);
-	fprintf(out, "%s %s\n", hostname, env("RELEASE", "0"));
+	fprintf(out, "%s %s", hostname, env("RELEASE", "0"));
+	if (getenv("CODE"))
+		put_code(out);
+	putc('\n', out);
 
 	if (!strcmp(path, "/health"))
 		return told("sick") ? 503 : 200;
@@ -344,6 +376,18 @@ static int run_job(void)
 	return 1;
 }
 
+/* A worker listens on no port. It tells the server $EMPLOYER again and again that it runs. */
+[[noreturn]] static void work(void)
+{
+	char url[512];
+	snprintf(url, sizeof(url), "%s/%s", env("EMPLOYER", ""), hostname);
+	signal(SIGTERM, end_job);
+	for (;;) {
+		free(fetch("POST", url, SHORT_CALL_S));
+		usleep(200000);
+	}
+}
+
 int main(void)
 {
 	signal(SIGPIPE, SIG_IGN);
@@ -356,5 +400,11 @@ int main(void)
 		perror("log");
 		return 1;
 	}
+	if (getenv("CODE") && !leave_cache()) {
+		perror("cache");
+		return 1;
+	}
+	if (getenv("EMPLOYER"))
+		work();
 	return getenv("CUSTOMER") ? run_job() : serve();
 }

@@ -12,7 +12,7 @@ from machines import Network
 from meshlab import BUILD, wait_for
 from released import built
 
-from . import leftovers, notices, traffic
+from . import leftovers, notices, traffic, workers
 from .computer import Computer
 from .plan import KINDS, Plan, Step
 from .settle import is_broken, settle
@@ -43,7 +43,7 @@ class Walk:
     def __init__(self, w: World, say: Callable[[str], None]) -> None:
         self.w, self.say = w, say
         self.outcome = Outcome(w.plan)
-        self.judged_requests, self.judged_until = 0, 0.0
+        self.judged_requests, self.judged_beats, self.judged_until = 0, 0, 0.0
         self.empty: dict[Computer, leftovers.Holdings] = {}  # what the first nodes held without tasks
 
     def form_cluster(self) -> None:
@@ -114,6 +114,13 @@ class Walk:
         except AssertionError as e:
             w.report("leftovers", str(e))
 
+    def judge_workers(self) -> None:
+        """A machine without a cable counts as lost, and its worker runs on until it learns of that."""
+        beats = self.w.clients.beats[self.judged_beats:]
+        self.judged_beats += len(beats)
+        if not any(step.kind == "cut off" for step in self.w.group):
+            self.w.violations += workers.violations(beats)
+
     def judge(self) -> None:
         """Sorts the violations of the last group into known faults and new ones."""
         w = self.w
@@ -121,6 +128,7 @@ class Walk:
         absent = {name for p in w.projects.values() if not p.deployed for name in p.stack.full_names(p.stack.replicas)}
         w.old_leads = w.old_leads and w.has_old_leader()
         w.violations += traffic.violations(requests, w.harmed | absent)
+        self.judge_workers()
         notices.check_alarms(w, self.judged_until)
         self.judged_requests, self.judged_until = self.judged_requests + len(requests), now
 

@@ -60,8 +60,8 @@ class Site:
     def named(self, name: str) -> Computer | None:
         return next((node for node in self.nodes if node.name == name), None)
 
-    def boot(self, computer: Computer, plugged: bool = True) -> None:
-        computer.power_on(plugged)
+    def boot(self, computer: Computer) -> None:
+        computer.power_on()
         computer.start_daemon()
 
     def is_healthy(self, node: Computer, port: int) -> bool:

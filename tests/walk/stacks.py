@@ -4,10 +4,15 @@
     client ──► web, canary ──► api     two replicas, without data
                            ──► db      a volume, perhaps with a standby; a job writes to it too
                            ──► files   a folder
+                           ──► disk    an absolute path
+                           ──► sheet   a single file
+                           ──► plain   the volume that its image declares
+                           ──► wiki    two replicas that write one volume
+                           ──► app     its code in one folder, and its rows in another
                            ──► kv      three members, which take a row only while two of them are healthy
                            ──► nap     sleeps, and has a volume
                            ──► guest   may call one host outside, and nothing else
-    side is in the pod of one of them.
+    side is in the pod of one of them. worker has no clients, and tells a server outside that it runs.
 """
 from collections.abc import Iterable
 from dataclasses import dataclass, field
@@ -15,8 +20,12 @@ from typing import Any
 
 # These features can be added to a stack that runs, or taken from it, without a change for its clients.
 SWITCHES = ["health checks", "readiness", "requests between tasks", "least connections", "slow starts", "start first"]
+# The store that each of these features adds. All its tasks have its name as their host name.
+SINGLE_STORES = {"volumes": "db", "folders": "files", "absolute paths": "disk", "single files": "sheet", "declared volumes": "plain",
+                 "replicas on one volume": "wiki", "code beside data": "app", "sleep": "nap"}
 FEATURES = ["ports", "host names", "splits", "policies", "calls outside", "volumes", "standbys", "folders", "members", "a service for each member",
-            "one volume name for all members", "pods", "sleep", "jobs", *SWITCHES]
+            "one volume name for all members", "pods", "sleep", "jobs", "absolute paths", "single files", "declared volumes",
+            "replicas on one volume", "code beside data", "workers", *SWITCHES]
 NEEDS = {"standbys": "volumes", "jobs": "volumes", "a service for each member": "members", "one volume name for all members": "members"}
 NAMES = ["shop", "blog"]
 BREAKAGES = ["exits", "no image", "never ready"]
@@ -48,6 +57,7 @@ class Edits:
     images: dict[str, int] = field(default_factory=dict)
     switched: set[str] = field(default_factory=set)
     broken: dict[str, str] = field(default_factory=dict)
+    sources: dict[str, str] = field(default_factory=dict)  # other data for the rows of a store
 
 
 def via(service: str) -> str:
@@ -89,8 +99,8 @@ class Stack:
     @property
     def stores(self) -> dict[str, list[str]]:
         """The host names of each store's members."""
-        found = {"volumes": ("db", ["db"]), "folders": ("files", ["files"]), "sleep": ("nap", ["nap"]), "members": ("kv", ["kv-1", "kv-2", "kv-3"])}
-        return dict(store for feature, store in found.items() if self.has(feature))
+        found = {store: [store] for feature, store in SINGLE_STORES.items() if self.has(feature)}
+        return {**found, "kv": ["kv-1", "kv-2", "kv-3"]} if self.has("members") else found
 
     def services_of(self, store: str) -> list[str]:
         return self.member_services if store == "kv" else [store]
@@ -108,9 +118,9 @@ class Stack:
 
     @property
     def replicas(self) -> dict[str, int]:
-        """Of each service but the job."""
+        """Of each service but the job and the worker."""
         counts = {"web": 2, "api": 2, **dict.fromkeys(self.fronts[1:], 1)}
-        counts.update({service: 3 if service == "kv" else 1 for store in self.stores for service in self.services_of(store)})
+        counts.update({service: {"kv": 3, "wiki": 2}.get(service, 1) for store in self.stores for service in self.services_of(store)})
         if self.has("policies"):
             counts["guest"] = 2
         if self.pod:
@@ -125,7 +135,8 @@ class Stack:
 
         def to(name: str, services: Iterable[str], path: str, **more: Any) -> Call:
             behind = self.with_pod(services)
-            spare = all(self.replicas[s] > 1 or s in self.member_services for s in behind)
+            # Replicas that write one volume share its machine.
+            spare = name != "wiki" and all(self.replicas[s] > 1 or s in self.member_services for s in behind)
             return Call(name, path, (*front, *behind), spare, **more)
 
         calls = [to("web", [], "/slow", pause=0.05), to("api", ["api"], via("api") + "/")]
@@ -149,10 +160,12 @@ class Stack:
         edited = self.edited(edits)
         services = {name: server(edited, name, edits) for name in self.replicas}
         volumes: dict[str, Any] = {}
-        for add in add_ways_in, add_policy, add_single_stores, add_members, add_pod, add_job:
+        for add in add_ways_in, add_policy, add_single_stores, add_other_mounts, add_members, add_pod, add_job, add_worker:
             add(edited, services, volumes)
         for name, how in edits.broken.items():
             spoil(services[name], how)
+        for name, source in edits.sources.items():
+            replace_source(services[name], source, volumes)
         return {"services": services, "volumes": volumes, "networks": {"default": {"enable_ipv6": ipv6}}}
 
 
@@ -230,6 +243,31 @@ def add_single_stores(stack: Stack, services: dict[str, Service], volumes: dict[
         volumes["naps"] = {}
 
 
+def add_other_mounts(stack: Stack, services: dict[str, Service], volumes: dict[str, Any]) -> None:
+    if stack.has("absolute paths"):
+        keep_rows(services["disk"], f"/srv/disks/{stack.name}", "disk")
+    if stack.has("single files"):
+        services["sheet"].update(hostname="sheet", volumes=["./sheet.txt:/sheet.txt"])
+        services["sheet"]["environment"]["ROWS"] = "/sheet.txt"
+    if stack.has("declared volumes"):
+        services["plain"]["hostname"] = "plain"
+        services["plain"]["environment"]["ROWS"] = "/declared/rows"
+    if stack.has("replicas on one volume"):
+        keep_rows(services["wiki"], "pages", "wiki")
+        volumes["pages"] = {}
+    if stack.has("code beside data"):
+        keep_rows(services["app"], "./var", "app")
+        services["app"]["volumes"].append("./src:/app")
+        services["app"]["environment"]["CODE"] = "/app"
+
+
+def replace_source(service: Service, source: str, volumes: dict[str, Any]) -> None:
+    target = service["environment"]["ROWS"].removesuffix("/rows")
+    service["volumes"] = [f"{source}:{target}", *service.get("volumes", [])[1:]]
+    if "/" not in source:
+        volumes[source] = {}
+
+
 def add_members(stack: Stack, services: dict[str, Service], volumes: dict[str, Any]) -> None:
     """The members have the health check of the guide to clustered programs, with its many retries."""
     for name in stack.member_services:
@@ -253,6 +291,14 @@ def add_job(stack: Stack, services: dict[str, Service], _: dict[str, Any]) -> No
     if stack.has("jobs"):
         services["job"] = {"image": "walk:1", "environment": {"CUSTOMER": f"{HOSTS[PAYMENTS]}:{OUTSIDE_PORT}/{stack.name}/db", "STORE": "db:8000"},
                            "deploy": {"mode": "replicated-job", "labels": {"mesh.cron": "* * * * *", "mesh.cron.now": "true"}}}
+
+
+def add_worker(stack: Stack, services: dict[str, Service], _: dict[str, Any]) -> None:
+    """It is updated whenever web is."""
+    if stack.has("workers"):
+        web = services["web"]
+        services["worker"] = {"image": web["image"], "deploy": {"update_config": {"monitor": "1s"}, "rollback_config": {"monitor": "1s"}},
+                              "environment": {"EMPLOYER": f"{HOSTS[PAYMENTS]}:{OUTSIDE_PORT}/{stack.name}/worker", "RELEASE": web["environment"]["RELEASE"]}}
 
 
 def spoil(service: Service, how: str) -> None:

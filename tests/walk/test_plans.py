@@ -3,7 +3,7 @@
 import pytest
 
 from . import pairs
-from .plan import KINDS, Plan, Step, draw
+from .plan import KINDS, NEEDS_THIS_RELEASE, Plan, Step, draw
 from .shorten import shorter
 from .stacks import Stack
 from .steps import STEPS
@@ -30,7 +30,7 @@ def test_a_misspelt_word_is_refused(word: str) -> None:
 
 def test_all_pairs_get_their_turn() -> None:
     plans = [draw(seed, 6) for seed in range(1000)]
-    assert set().union(*(pairs.met(plan, plan.groups()) for plan in plans)) == pairs.among(pairs.WORDS)
+    assert set().union(*(pairs.met(plan, plan.groups()) for plan in plans)) == pairs.among(pairs.WORDS) - {frozenset(("upgrade", NEEDS_THIS_RELEASE))}
     assert STEPS.keys() == KINDS.keys()
 
 

@@ -7,7 +7,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from . import leftovers, traffic
+from . import leftovers, traffic, workers
 from .pairs import WORDS
 from .plan import Plan, Step, draw
 from .rows import Rows
@@ -91,6 +91,12 @@ def test_nothing_excuses_a_forbidden_call() -> None:
     assert broken("guest to api", 200, "web\npassed\n", traffic.EVERYTHING) == ["forbidden calls of shop have passed (guest to api)"]
 
 
+@pytest.mark.parametrize("calls, twice", [("a0 a1 b2 b3", False), ("a0 b1 a1 b2", False), ("a0 b1 a3 b4", True), ("a0 b1 b2 c3 b5", True)])
+def test_a_worker_never_runs_beside_its_successor(calls: str, twice: bool) -> None:
+    beats = [workers.Beat("shop", task, int(at)) for task, at in map(list, calls.split())]
+    assert bool(workers.violations([workers.Beat("blog", "z", 0), *beats, workers.Beat("blog", "z", 9)])) == twice
+
+
 def test_leftovers() -> None:
     before = {"links": 3, "open files": 40}
     assert leftovers.grown(before, {"links": 3, "open files": 45, "open pipe": 5}) == []
@@ -114,7 +120,7 @@ def test_a_fault_of_the_last_release_is_excused_only_while_that_leads(monkeypatc
     """leaders has the leader before and after the step."""
     site = Mock(nodes=[SimpleNamespace(name=name, build=Path(name)) for name in ("old", "new")], now=lambda: 0.0, webhook=Mock(requests=[]))
     known = parse_known([f"members share  data  {OLD_LEADER}, drain  kv has lost"])
-    monkeypatch.setattr("walk.world.Clients", lambda site, stacks: Mock(requests=[]))
+    monkeypatch.setattr("walk.world.Clients", lambda site, stacks: Mock(requests=[], beats=[]))
     w = World(Plan(1, (), (), (), ()), site, Path("new"), known)
     w.user = Mock(table=Mock(side_effect=[[{"Hostname": name, "ManagerStatus": "Leader"}] for name in leaders]))
     monkeypatch.setattr("walk.run.settle", lambda w: None)

@@ -8,7 +8,7 @@ from .plan import draw
 from .run import walk
 from .violations import KNOWN, parse_known
 
-SEED, MINUTES = 1, 3
+SEED, MINUTES = 29, 3
 
 
 def test_a_fixed_seed(machine: None) -> None:

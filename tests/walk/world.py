@@ -75,7 +75,7 @@ class World:
         self.harmed.update(stack.full_names(stack.with_pod(services)))
 
     def harm_stack(self, stack: Stack) -> None:
-        self.harm(stack, [*stack.replicas, "job"])
+        self.harm(stack, [*stack.replicas, "job", "worker"])
 
     def harm_everything(self) -> None:
         self.harmed.add(EVERYTHING)
@@ -111,8 +111,22 @@ class World:
             if has_folder:
                 (checkout / "data").mkdir(exist_ok=True)
                 (checkout / "data/.gitkeep").touch()
+            self.write_checkouts(project)
             (checkout / "new.yml").write_text(json.dumps(project.stack.file(project.edits, self.site.ipv6), indent=1))
             (checkout / "new.yml").rename(checkout / "stack.yml")
+
+    def write_checkouts(self, project: Project) -> None:
+        """Every machine has the code and the empty file, as after `git pull` on each."""
+        stack = project.stack
+        for computer in self.site.desk, *self.site.nodes:
+            checkout = computer.folder / project.directory[1:]
+            if stack.has("code beside data"):
+                (checkout / "src").mkdir(parents=True, exist_ok=True)
+                (checkout / "src/new").write_text(f"code/{project.edits.releases.get('app', 1)}")
+                (checkout / "src/new").rename(checkout / "src/main")
+            if stack.has("single files") and not (checkout / "sheet.txt").exists():
+                checkout.mkdir(parents=True, exist_ok=True)
+                (checkout / "sheet.txt").touch()
 
     def take_orders_back(self) -> None:
         """An order stays on the list while its task runs and cannot be entered."""

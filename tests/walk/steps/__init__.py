@@ -10,6 +10,8 @@ STEPS: dict[str, Callable[[World, Step], None]] = {
     "deploy": releases.deploy_changed,
     "deploy broken": releases.deploy_broken,
     "deploy elsewhere": releases.deploy_elsewhere,
+    "name other data": releases.name_other_data,
+    "deploy a second stack": releases.deploy_second_stack,
     "roll back": releases.roll_back,
     "scale": releases.scale,
     "scale to 0 and back": releases.scale_to_0_and_back,

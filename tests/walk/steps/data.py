@@ -115,18 +115,18 @@ def restore_on(w: World, computer: Computer, *flags: str) -> Typed:
 
 
 def drill(w: World, _: Step) -> None:
-    """The spare machine has no cable. The user looks at the rows there, and adds one as a test."""
+    """The user looks at the rows on the spare machine, and adds one as a test. Its jobs and workers must reach nobody outside."""
     backup, _command = last_backup(w)
     spare = w.spare = w.spare or w.site.new_computer("ebpf")
-    w.user.note(f"power on the spare machine {spare}, without a cable")
-    w.site.boot(spare, plugged=False)
+    w.user.note(f"power on the spare machine {spare}")
+    w.site.boot(spare)
     restore_on(w, spare, "--drill")
 
     names = [row["Name"] for row in w.user.table("service", "ls", at=spare)]
     for stack in w.plan.stacks:
-        for store in sorted({"db", "files"} & stack.stores.keys()):
+        for store in sorted(stack.stores.keys() - {"nap", "kv"}):
             if (service := f"{stack.name}_{store}") in names:
-                look = "cat /data/rows 2>/dev/null; echo drill >>/data/rows"
+                look = "cat $ROWS 2>/dev/null; echo drill >>$ROWS"
                 found = w.user.insist("exec", service, "sh", "-c", look, at=spare).output.split()
                 saved = Rows()
                 saved.restore(backup.rows[stack.name, store], 0)

@@ -15,7 +15,6 @@ from ..stacks import MAX_AGE_S, Stack
 from ..world import Skipped, World
 
 OFF_S = 2
-DOWN_S = 15  # The leader replaces the tasks of a node that it has not heard for so long.
 LONG_S, FAILOVER_S = 30, 60
 
 
@@ -36,20 +35,18 @@ def tasks_by_node(w: World, services: list[str]) -> Counter[str]:
 
 
 def harm_crowded_members(w: World, node: Computer) -> None:
-    """Members on one machine stop together when it reboots, or when it returns after their tasks were replaced."""
+    """Members on one machine stop together when it reboots."""
     for stack in w.deployed():
         if tasks_by_node(w, stack.full_names(stack.member_services))[node.name] > 1 or not w.alone:
             w.harm(stack, stack.member_services)
 
 
 def drain(w: World, step: Step) -> None:
-    """A drain stops the tasks at once, as Swarm's does. So a service needs its spare replica on another node, where no other step takes it."""
+    """A drain keeps the last replica until another serves. Another step may take that one."""
     name = w.node(step).name
     for stack in w.deployed():
-        disturbed = any(other.stack == stack.name and other.kind not in ("move", "order") for other in w.group)
-        for service in stack.replicas.keys() - set(stack.member_services):
-            if disturbed or tasks_by_node(w, stack.full_names([service])).keys() == {name}:
-                w.harm(stack, [service])
+        if any(other.stack == stack.name and other.kind not in ("move", "order") for other in w.group):
+            w.harm(stack, stack.replicas.keys() - set(stack.member_services))
 
     w.expect_success(w.user.type("node", "update", "--availability", "drain", name))
     time.sleep(step.number)
@@ -97,8 +94,6 @@ def without_daemon(w: World, node: Computer, how: signal.Signals, seconds: float
     """Traffic goes on without the daemon, but the node cannot follow what another step changes meanwhile."""
     if not w.alone:
         w.harm_everything()
-    if seconds >= DOWN_S:
-        harm_crowded_members(w, node)
     w.user.note(f"{how.name} to meshd on {node}")
     node.end_daemon(how)
     time.sleep(seconds)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Steps that change a stack's services."""
+import json
 import time
 from collections.abc import Iterable
 
@@ -29,16 +30,17 @@ def send_file(w: World, project: Project, *wait: str) -> Typed:
 
 
 def check_answers(w: World, project: Project, typed: Typed) -> None:
-    """Property 3: after a deploy that has succeeded, clients are answered, and by the new release."""
+    """Properties 1 and 3: after a deploy that has succeeded, clients are answered, and by the code of that deploy."""
     since, stack = w.site.now(), project.stack
     time.sleep(FIRST_ANSWERS_S)
     wanted = {f"{name}/{project.edits.releases.get(name, 1)}" for name in stack.replicas}
+    wanted.add(f"code/{project.edits.releases.get('app', 1)}")
     requests = [r for r in w.clients.requests if r.stack == stack and r.began > since]
 
     if failed := [r for r in requests if not r.answered]:
         w.report("truth", f"`{typed.command}` has ended with 0, but requests fail: {describe(failed)}", stack.name)
     if old := {word for r in requests if r.answered for word in r.text.split() if "/" in word} - wanted:
-        w.report("truth", f"`{typed.command}` has ended with 0, but {', '.join(sorted(old))} still answers", stack.name)
+        w.report("data", f"`{typed.command}` has ended with 0, but {', '.join(sorted(old))} still answers", stack.name)
 
 
 def deploy(w: World, project: Project) -> None:
@@ -80,7 +82,35 @@ def deploy_broken(w: World, step: Step) -> None:
 def deploy_elsewhere(w: World, step: Step) -> None:
     project = w.project(step)
     project.directory = f"/srv/builds/{len(w.user.transcript)}"
+    project.edits.releases["app"] = project.edits.releases.get("app", 1) + 1
     deploy(w, project)
+
+
+def name_other_data(w: World, step: Step) -> None:
+    """The deploy must stop before any change. The user then takes the edit back."""
+    project = w.project(step)
+    name = f"{step.stack}_{step.service}"
+    before = w.user.read("service", "inspect", "--format", "{{json .Spec}}", name).output
+    project.edits.sources[step.service] = step.how
+    w.user.note(f"edit {project.directory}/stack.yml: {step.service} has its rows in {step.how}")
+    typed = send_file(w, project)
+    project.edits.sources.clear()
+
+    if typed.status == 0 or w.user.read("service", "inspect", "--format", "{{json .Spec}}", name).output != before:
+        w.report("data", f"`{typed.command}` has given {name} other data without a question: {typed.output.strip()[-600:]}", step.stack)
+
+
+def deploy_second_stack(w: World, step: Step) -> None:
+    """Staging is deployed from the directory of production, and must not get its folder."""
+    project = w.project(step)
+    file = {"services": {"files": project.stack.file(project.edits, w.site.ipv6)["services"]["files"]}}
+    file["services"]["files"]["deploy"]["labels"] = {}
+    (w.site.desk.folder / project.home[1:] / "staging.yml").write_text(json.dumps(file, indent=1))
+
+    typed = w.user.type("stack", "deploy", "-q", "--detach=false", *WAIT, "-c", "staging.yml", "staging", directory=project.home)
+    if any(row["Name"] == "staging" for row in w.user.table("stack", "ls")):
+        w.report("data", f"`{typed.command}` has made a second stack on the folder of {step.stack}: {typed.output.strip()[-600:]}", step.stack)
+        w.user.insist("stack", "rm", "staging")
 
 
 def roll_back(w: World, step: Step) -> None:
