@@ -363,6 +363,11 @@ static enum md_affinity affinity_of(const struct md_service_spec *s, const struc
 	return own && !streq(label, MD_VOLUMES_DISPOSABLE) ? MD_AFFINITY_REQUIRED : MD_AFFINITY_PREFERRED;
 }
 
+static bool is_written_by_member(const struct md_service_spec *s, const struct md_mount *m, uint64_t slot)
+{
+	return slot && !m->read_only && md_is_stateful(&s->labels) && !md_labels_replaceable(&s->labels);
+}
+
 static struct md_volume_use *use_named(struct md_volume_uses *u, const char *name)
 {
 	for (size_t i = 0; i < u->use.n; i++)
@@ -391,8 +396,7 @@ static void list_uses(const struct md_service_spec *s, const struct owner *o, co
 		/* One mount with the options of a server is enough to make the volume one. */
 		use->affinity = affinity < use->affinity ? affinity : use->affinity;
 		use->exclusive = use->exclusive || is_exclusive(s, m, own);
-		use->of_member |=
-			slot && !m->read_only && md_is_stateful(&s->labels) && !md_labels_replaceable(&s->labels);
+		use->of_member |= is_written_by_member(s, m, slot);
 		use->of_member &= use->affinity != MD_AFFINITY_NONE;
 	}
 }
@@ -437,6 +441,7 @@ static void add_bind_use(const struct md_service_spec *s, const struct owner *o,
 	use->own = use->by_slot || md_service_runs_alone(s);
 	use->affinity = affinity_of(s, m, use->own);
 	use->exclusive |= is_exclusive(s, m, use->own);
+	use->of_member |= is_written_by_member(s, m, slot);
 
 	CLEAN_FREE char *label = xasprintf(FOLDER_LABEL "%s", m->target ?: "");
 	const char *value = smap_get(&s->labels, label);

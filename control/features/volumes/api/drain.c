@@ -86,6 +86,10 @@ static bool binds_service(const struct store *s, const struct md_task *t, const 
 		bool is_source = strstr(m->source, "{{") ? use->by_slot : path_same(m->source, use->path);
 		if (is_source && use->affinity == MD_AFFINITY_REQUIRED && c && !c->shared)
 			return true;
+
+		const struct md_volume_copy *here = md_volume_copy_on(v, t->node.s);
+		if (is_source && use->of_member && md_volume_member(here, t->service_name, t->slot) && !here->shared)
+			return true;
 	}
 	return false;
 }

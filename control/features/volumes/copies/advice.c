@@ -228,16 +228,18 @@ static struct volume_wait why_taken(const struct store_tx *tx, const char *volum
 {
 	const struct md_volume *v = volume_get(tx, volume);
 	struct volume_wait w = { 0 };
-	buf_printf(&w.text, MD_VOLUME_WAITS " %s: other members have their files in it on each node that is left",
-	           volume);
+	buf_printf(&w.text, "%s %s: other members have their files in it on each node that is left",
+	           v->path ? MD_FOLDER_WAITS : MD_VOLUME_WAITS, md_volume_title(v));
 	struct buf *advice = volume_wait_advice(&w);
 	buf_puts(advice, "go on: add a node");
+	if (v->path)
+		buf_puts(advice, ", or mount it read-only if the members only read it");
 
 	LIST_EACH(&v->copies, const struct md_volume_copy, c)
 		if (c->role != COPY_CURRENT && claim_node(tx, c->node.s)) {
 			const char *host = claim_hostname(tx, v, c->node.s);
 			buf_printf(advice, ", or delete the old copy on %s: meshctl volume rm --node %s %s", host, host,
-			           volume);
+			           md_volume_title(v));
 			break;
 		}
 	return w;

@@ -55,15 +55,24 @@ static void note_addresses(const struct store_tx *tx, const struct md_task *t, c
 	}
 }
 
+static void remove_record(struct md_volume_copy *c, size_t i)
+{
+	sch_clear(&md_volume_member_schema, &c->members.v[i]);
+	c->members.v[i] = c->members.v[--c->members.n];
+}
+
 static void drop_record(struct md_volume_copy *c, const struct md_task *t)
 {
 	const struct md_volume_member *found = md_volume_member(c, t->service_name, t->slot);
-	if (!found)
-		return;
+	if (found)
+		remove_record(c, (size_t)(found - c->members.v));
+}
 
-	struct md_volume_member *m = &c->members.v[found - c->members.v];
-	sch_clear(&md_volume_member_schema, m);
-	*m = c->members.v[--c->members.n];
+void member_leave_copy(struct md_volume_copy *c, const char *service)
+{
+	for (size_t i = c->members.n; i-- > 0;)
+		if (streq(c->members.v[i].service, service))
+			remove_record(c, i);
 }
 
 void member_take_copy(struct store_tx *tx, const char *volume, const struct md_task *t)

@@ -11,5 +11,7 @@
 const struct md_volume_copy *member_own_copy(const struct claimed_volume *cv);
 /* Has another member of the claim's service its files in the copy? */
 bool member_other_owns(const struct claimed_volume *cv, const struct md_volume_copy *c);
+/* The members of the service have no files in the copy any more. */
+void member_leave_copy(struct md_volume_copy *c, const char *service);
 /* Gives the task's member the copy on its node, and notes its addresses there. */
 void member_take_copy(struct store_tx *tx, const char *volume, const struct md_task *t);

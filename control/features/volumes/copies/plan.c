@@ -374,7 +374,9 @@ void volume_plan_add_folders(struct volume_plan *p, const struct store_tx *tx, c
 
 		/* A folder has no standby, and a move may have gone without it. So it stays behind when a volume goes. */
 		bool stays_behind = home && !streq(home, p->node.s) && has_left(p, tx, home);
-		if (!stays_behind)
+		if (is_copy_for_each(&cv, use))
+			add_copy_of_member(p, &cv);
+		else if (!stays_behind)
 			add_use(p, &cv, use->affinity);
 		else if (use->writes && !is_file_on(cv.v, home))
 			strs_add_once(&p->left_behind, use->path);

@@ -58,6 +58,10 @@ static void add_if_folder(struct md_volume_use *bind, const struct md_volume *v,
 		use->affinity = MD_AFFINITY_PREFERRED;
 		use->own = false;
 	}
+
+	bool may_be_data = use->saved && !use->shipped;
+	if (!may_be_data && !has_writer(v))
+		use->of_member = false;
 }
 
 void volume_add_task_folders(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t,

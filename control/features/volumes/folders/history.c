@@ -6,6 +6,7 @@
 #include "base/core/mem.h"
 #include "base/spec/folders.h"
 #include "base/text/path.h"
+#include "control/features/volumes/copies/members.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/node.h"
 
@@ -46,9 +47,11 @@ static void leave_folder(struct store_tx *tx, const struct md_service *svc, cons
 	if (md_service_mount(svc, &any, name))
 		return;
 
-	LIST_EACH(&v->copies, struct md_volume_copy, c)
+	LIST_EACH(&v->copies, struct md_volume_copy, c) {
+		member_leave_copy(c, svc->spec.name);
 		if (volume_unbind(c, svc->spec.name))
 			volume_restamp(tx, v, c);
+	}
 	volume_give_up_deleted(tx, name);
 }
 

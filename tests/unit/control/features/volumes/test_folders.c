@@ -88,6 +88,18 @@ static void disposable(struct md_service_spec *s)
 	smap_set(&s->labels, MD_LABEL_VOLUMES, MD_VOLUMES_DISPOSABLE);
 }
 
+static void members(struct md_service_spec *s)
+{
+	saved(s);
+	smap_set(&s->labels, "mesh.stateful", "true");
+}
+
+static void members_of_release(struct md_service_spec *s)
+{
+	shipped(s);
+	smap_set(&s->labels, "mesh.stateful", "true");
+}
+
 static void no_labels(struct md_service_spec *s)
 {
 	smap_clear(&s->labels);
@@ -405,6 +417,45 @@ static void the_files_of_a_release_bind_nobody(void **)
 	}
 }
 
+static void no_member_starts_on_the_folder_of_another(void **)
+{
+	struct world w;
+	cluster_without_files(&w);
+	world_add_service(&w, "db", 3, members);
+	run(&w);
+	for (char name[] = "n0"; name[1] < '3'; name[1]++) {
+		assert_int_equal(on_node(&w, name), 1);
+		report(&w, name, 1);
+	}
+
+	node_is(&w, "n1", MD_NODE_READY, MD_AVAIL_DRAIN);
+	assert_int_equal(on_node(&w, "n1"), 1);
+	node_is(&w, "n1", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+	assert_running(&w, "db", NULL, 2);
+
+	node_is(&w, "n1", MD_NODE_READY, MD_AVAIL_ACTIVE);
+	set_scale(&w, "db", 4);
+	run(&w);
+	assert_running(&w, "db", NULL, 3);
+	assert_says(where(&w, "db"), "waits for folder /p/data: other members have their files in it");
+
+	set_scale(&w, "db", 3);
+	node_is(&w, "n1", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+	delete (&w, STORE_NODE, "n1");
+	run(&w);
+	assert_running(&w, "db", NULL, 2);
+	assert_says(where(&w, "db"), WAITS "was removed");
+	world_close(&w);
+}
+
+static void members_share_the_files_of_a_release(void **)
+{
+	struct world w;
+	db_on_n1(&w, 3, members_of_release);
+	assert_running(&w, "db", NULL, 3);
+	world_close(&w);
+}
+
 static void a_folder_moves_with_a_volume_but_does_not_fail_over(void **)
 {
 	struct world w;
@@ -500,6 +551,8 @@ int main(void)
 		cmocka_unit_test(the_files_of_a_release_bind_nobody),
 		cmocka_unit_test(a_folder_moves_with_a_volume_but_does_not_fail_over),
 		cmocka_unit_test(one_label_that_asks_for_backups_wins),
+		cmocka_unit_test(no_member_starts_on_the_folder_of_another),
+		cmocka_unit_test(members_share_the_files_of_a_release),
 		cmocka_unit_test(labels_are_checked),
 		cmocka_unit_test(a_task_waits_for_what_a_restore_lacks),
 		cmocka_unit_test(later_tasks_know_which_sources_were_files),
