@@ -7,7 +7,6 @@
 #include "base/core/mem.h"
 #include "base/text/text.h"
 #include "control/model/labels/labels.h"
-#include "control/model/objects/node.h"
 
 #define SIMILAR_MAX 5
 #define TYPOS_MAX 2
@@ -16,18 +15,17 @@
 /* Clients give an external volume of a stack options without labels, and all its other volumes the stack's label. */
 static bool is_external(const struct str_map *service_labels, const struct md_mount *m)
 {
-	if (!md_mount_is_named(m) || strstr(m->source, "{{") || !smap_get(service_labels, MD_LABEL_STACK))
+	if (strstr(m->source, "{{") || !smap_get(service_labels, MD_LABEL_STACK))
 		return false;
 	return m->volume && !m->volume->driver && !m->volume->labels.n;
 }
 
-/* Have all nodes that are up listed their volumes, and none this one? */
-static bool is_nowhere(const struct store *s, const struct md_volume *v)
+/* Managers track no name with slashes, which only a plugin's volume can have. v may be NULL. */
+static bool is_nowhere(const struct str_map *service_labels, const struct md_mount *m, const struct md_volume *v)
 {
-	STORE_EACH(s, STORE_NODE, struct md_node, n)
-		if (!n->volumes_known && n->status.state == MD_NODE_READY)
-			return false;
-	return !md_volume_reported(v) && !(v && v->forgotten);
+	if (!is_external(service_labels, m) || strchr(m->source, '/') || md_labels_replaceable(service_labels))
+		return false;
+	return !v || (!v->copies.n && !v->forgotten);
 }
 
 /* Returns the name without case and punctuation. The caller frees it. */
@@ -50,7 +48,8 @@ static bool is_similar(const char *name, const char *other)
 	return strstr(a, b) || strstr(b, a) || text_distance(a, b) <= TYPOS_MAX;
 }
 
-void external_put_similar(struct buf *b, const struct store *s, const char *name)
+/* It adds nothing if no volume has a similar name. */
+static void put_similar(struct buf *b, const struct store *s, const char *name)
 {
 	size_t found = 0;
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v) {
@@ -58,8 +57,20 @@ void external_put_similar(struct buf *b, const struct store *s, const char *name
 		if (v->path || !v->copies.n || c->anonymous || streq(v->name, name) || !is_similar(name, v->name))
 			continue;
 		if (found++ < SIMILAR_MAX)
-			buf_printf(b, "%s%s on %s", found > 1 ? ", " : "", v->name, c->hostname);
+			buf_printf(b, "%s%s on %s", found > 1 ? ", " : ". Similar volumes: ", v->name, c->hostname);
 	}
+}
+
+static struct volume_wait why_nowhere(const struct store *s, const char *name)
+{
+	struct volume_wait w = { 0 };
+	buf_printf(&w.text, MD_VOLUME_WAITS " %.200s, which is external, and which no node has", name);
+	put_similar(&w.text, s, name);
+
+	buf_puts(volume_wait_advice(&w),
+	         "go on with its data: correct the name in the stack file, or restore the volume");
+	buf_printf(volume_wait_advice(&w), "start empty: meshctl volume create %.200s", name);
+	return w;
 }
 
 void external_warn(const struct store *s, const struct md_service_spec *spec, struct str_list *warnings)
@@ -68,41 +79,20 @@ void external_warn(const struct store *s, const struct md_service_spec *spec, st
 		return;
 
 	LIST_EACH(&spec->task.container->mounts, const struct md_mount, m) {
-		if (!is_external(&spec->labels, m))
+		if (!md_mount_is_named(m) || !is_nowhere(&spec->labels, m, store_by_name(s, STORE_VOLUME, m->source)))
 			continue;
 
-		const struct md_volume *v = store_by_name(s, STORE_VOLUME, m->source);
-		bool was_made = v && v->made_empty;
-		if (!was_made && !is_nowhere(s, v))
-			continue;
-
-		CLEAN_BUF struct buf similar = { 0 };
-		external_put_similar(&similar, s, m->source);
-		strs_addf(warnings, "volume %.200s is external, but %s. %s%s", m->source,
-		          was_made ? "no node had it, so it was made empty"
-		                   : "no node has it, so a task gets an empty one",
-		          similar.len ? "Similar volumes: " : "Check its name with meshctl volume ls",
-		          buf_str(&similar));
+		struct volume_wait w = why_nowhere(s, m->source);
+		strs_addf(warnings, "each task %s", buf_str(&w.text));
+		buf_fini(&w.text);
 	}
 }
 
-void external_note(struct store_tx *tx, const struct md_task *t)
+struct volume_wait external_why(const struct store_tx *tx, const struct md_task *t)
 {
-	const struct store *s = store_tx_base(tx);
-	const struct md_node *n = store_tx_get(tx, STORE_NODE, t->node.s);
-	if (!n || !t->spec.container || md_labels_replaceable(&t->service_labels))
-		return;
-
-	LIST_EACH(&t->spec.container->mounts, const struct md_mount, m) {
-		if (!is_external(&t->service_labels, m))
-			continue;
-
-		const struct md_volume *known = volume_get(tx, m->source);
-		if ((known && known->made_empty) || !is_nowhere(s, known))
-			continue;
-
-		struct md_volume *v = volume_edit(tx, m->source);
-		v->made_empty = true;
-		(void)volume_copy_add(v, n);
-	}
+	if (t->spec.container)
+		LIST_EACH(&t->spec.container->mounts, const struct md_mount, m)
+			if (md_mount_is_named(m) && is_nowhere(&t->service_labels, m, volume_get(tx, m->source)))
+				return why_nowhere(store_tx_base(tx), m->source);
+	return (struct volume_wait){ 0 };
 }

@@ -429,6 +429,16 @@ static bool waits_for_folder(struct orch *orch, const struct md_task *t)
 	return true;
 }
 
+static bool waits_for_external(struct orch *orch, const struct md_task *t)
+{
+	struct volume_wait why = external_why(orch->tx, t);
+	if (!why.text.len)
+		return false;
+
+	wait_for_data(orch, t, CAUSE_AWAITS_VOLUME, why);
+	return true;
+}
+
 /* A restore has not brought the files of a bind mount back. */
 static bool waits_for_owner(struct orch *orch, const struct md_task *t)
 {
@@ -485,13 +495,10 @@ static void place_near_data(struct orch *orch, struct volumes *v, struct md_task
 {
 	struct volume_wait why = { 0 };
 	enum cause cause = placement_assign(&v->placement, t, &why);
-	if (cause) {
+	if (cause)
 		wait_for_data(orch, t, cause, why);
-		return;
-	}
-
-	external_note(orch->tx, t);
-	place_assigned(orch, t, "scheduler assigned task to node");
+	else
+		place_assigned(orch, t, "scheduler assigned task to node");
 }
 
 static bool place(struct feature_ctx *c, const struct md_task *t)
@@ -499,12 +506,10 @@ static bool place(struct feature_ctx *c, const struct md_task *t)
 	struct orch *orch = c->orch;
 	if (waits_for_restore(orch, t) || waits_for_owner(orch, t))
 		return true;
-	if (waits_for_move(orch, c->data, t) || waits_for_folder(orch, t))
+	if (waits_for_move(orch, c->data, t) || waits_for_folder(orch, t) || waits_for_external(orch, t))
 		return true;
 	if (!*t->move && waits_for_writer(orch, c->data, t))
 		return true;
-	if (!ID_EMPTY(t->node))
-		external_note(orch->tx, t);
 	if (!ID_EMPTY(t->node) || !placement_matters(orch, t))
 		return false;
 

@@ -4,7 +4,6 @@
 #include "base/os/clock.h"
 #include "base/text/path.h"
 #include "control/features/volumes/copies/users.h"
-#include "control/features/volumes/external.h"
 #include "control/features/volumes/folders/search.h"
 #include "control/features/volumes/moves/group.h"
 #include "control/features/volumes/moves/status.h"
@@ -485,25 +484,6 @@ static void tell_parted(struct inquiry *q, const struct md_volume *v, const stru
 	}
 }
 
-static void tell_made_empty(struct inquiry *q, const struct md_volume *v)
-{
-	static const struct md_node any;
-	if (!v->copies.n || !md_service_mount(q->service, &any, v->name))
-		return;
-
-	CLEAN_BUF struct buf similar = { 0 };
-	const struct md_volume_copy *c = md_volume_current(v) ?: v->copies.v;
-	struct finding *f =
-		why_add(q, FINDING_WARNING, FOUND_VOLUME,
-	                "volume %s is external, but no node had it, so it was made empty on %s", v->name, c->hostname);
-	external_put_similar(&similar, q->s, v->name);
-	if (similar.len)
-		finding_evidence(f, "similar volumes: %s", buf_str(&similar));
-	finding_mend(f, "correct its name in the stack file, or bring its data with meshctl volume restore. If it is "
-	                "right as it is, say so");
-	finding_command(f, "meshctl volume use %s %s", v->name, why_quote(q, ref_of(q->s, c)));
-}
-
 static void tell_waiting_moves(struct inquiry *q)
 {
 	STORE_EACH(q->s, STORE_MOVE, struct md_move, m)
@@ -529,8 +509,6 @@ static void of_data(struct inquiry *q)
 		status_each(q->s, q->now, tell_status, q);
 
 	STORE_EACH(q->s, STORE_VOLUME, struct md_volume, v) {
-		if (v->made_empty)
-			tell_made_empty(q, v);
 		if (v->path)
 			tell_missing_folder(q, v);
 

@@ -92,8 +92,8 @@ SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(13, U64, "chosen_before", chosen_before, SCH_INTERNAL),
        SF(14, STR, "path", path, SCH_INTERNAL),
        SF(15, BOOL, "unsaved", unsaved, SCH_INTERNAL),
-       SF_LIST(16, "users", users, md_volume_user, SCH_INTERNAL),
-       SF(17, BOOL, "made_empty", made_empty, SCH_INTERNAL));
+       SF_LIST(16, "users", users, md_volume_user, SCH_INTERNAL));
+/* Version 0.5.0 has stored the tag 17. */
 #undef T
 
 /* ---- copies ---- */

@@ -99,8 +99,7 @@ struct md_volume {
 	bool unsaved; /* The labels of its services keep the folder out of backups. */
 	SCH_LIST(struct md_volume_copy) copies;
 	SCH_LIST(struct md_volume_user) users;
-	bool made_empty; /* A stack calls it external, but no node had it when a task got it. */
-	bool forgotten;  /* the user has said that the next task starts on an empty volume */
+	bool forgotten; /* the user has said that the next task starts on an empty volume */
 	uint64_t
 		chosen; /* the generation at which the user last said which copy counts; a restore of the swarm clears it */
 	uint64_t chosen_before; /* what it was before that */

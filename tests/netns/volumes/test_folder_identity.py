@@ -296,18 +296,17 @@ def test_read_only_folders_and_single_files_are_saved(site: Site, tmp_path: Path
     assert site.sh("app", "cat /db.sqlite /conf/site") == ["one", "conf"]
 
 
-def test_an_external_volume_that_no_node_has_is_named(site: Site) -> None:
+def test_a_task_waits_for_an_external_volume_that_no_node_has(site: Site) -> None:
     site.lab.meshctl(2, "volume", "create", "blog_pgdata")
     wait_for(lambda: any(row.startswith("blog_pgdata|") for row in site.listed()), what="the volume in the list")
     (site.folder / "stack.yml").write_text(json.dumps({"volumes": {"pgdata": {"external": True}}, "services": {"db": service("pgdata:/d")}}))
-    said = site.ctl("stack", "deploy", "--resolve-image", "never", "-c", site.folder / "stack.yml", "shop")
-    assert "volume pgdata is external, but no node has it" in said and "blog_pgdata on n2" in said
+    said = site.ctl("stack", "deploy", "-d", "--resolve-image", "never", "-c", site.folder / "stack.yml", "shop")
+    assert "waits for volume pgdata, which is external" in said and "blog_pgdata on n2" in said
 
-    site.task("db")
-    advice = wait_why(site, "db", "no node had it, so it was made empty")
-    assert "blog_pgdata on n2" in advice
-    run_advice(site, advice, "volume use")
-    assert "made empty" not in why(site, "db")
+    advice = wait_why(site, "db", "which no node has. Similar volumes: blog_pgdata on n2")
+    assert not site.lab.running("shop_db")
+    run_advice(site, advice, "volume create")
+    assert site.sh("db", "ls -A /d") == []
 
 
 def test_a_rejected_task_leaves_no_volume(site: Site) -> None:

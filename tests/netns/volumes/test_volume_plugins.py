@@ -223,9 +223,9 @@ def test_an_external_volume_of_a_plugin_never_becomes_local(lab: Lab, storage: S
     (storage.root / "rows" / "row").touch()
     plugin.wrong["List"] = reply({"Err": "no server"})
     deploy(lab, {"external": True})
-    wait_status(lab, "shop_db", "a plugin that may have it cannot be asked")
+    wait_status(lab, "shop_db", "waits for volume rows, which is external")
     plugin.wrong.clear()
-    lab.meshctl(1, "service", "update", "-d", "--force", "shop_db")
+    lab.docker(3, "volume", "ls")  # The node asks its plugin.
     assert lab.exec(lab.wait_running("shop_db", 1)[0], "ls", "/data").stdout == "row\n"
 
     lab.meshctl(1, "service", "scale", "-d", "shop_db=0")

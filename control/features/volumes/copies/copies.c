@@ -352,7 +352,6 @@ int volume_use(struct store_tx *tx, const char *name, const struct md_node *node
 
 	if (md_volume_copy_on(v, node->meta.id)->missing)
 		volume_accept_path(tx, name, node->meta.id);
-	v->made_empty = false;
 	note_choice(tx, v, from);
 	return 0;
 }

@@ -308,7 +308,7 @@ static const char *former_self(const struct store_tx *tx, const struct md_volume
 	return NULL;
 }
 
-static void store_identity(struct md_volume *v, struct md_volume_copy *c, const struct wire_volume *w)
+static void store_identity(struct md_volume_copy *c, const struct wire_volume *w)
 {
 	c->deleted = w->missing && w->deleted;
 	if (w->missing) {
@@ -321,8 +321,6 @@ static void store_identity(struct md_volume *v, struct md_volume_copy *c, const 
 	c->written = w->written;
 	c->linked = w->linked;
 	str_set(&c->moved_from, w->moved_from);
-	if (w->driver) /* A plugin had the volume. */
-		v->made_empty = false;
 }
 
 static void store_standby(struct md_volume_copy *c, const struct wire_volume *w, int64_t now)
@@ -352,7 +350,7 @@ static void store_copy(struct store_tx *tx, const struct wire_volume *w, const s
 	c->empty = w->empty;
 	c->missing = w->missing;
 	c->unseen = w->missing && (c->unseen || !n->volumes_known);
-	store_identity(v, c, w);
+	store_identity(c, w);
 	if (w->missing) {
 		volume_give_up_deleted(tx, w->name);
 		return;

@@ -204,31 +204,36 @@ static void external(struct md_service_spec *s)
 		                   .volume = XNEW(struct md_volume_options) };
 }
 
-static void an_external_volume_that_no_node_has_is_named(void **)
+static void external_on_each_node(struct md_service_spec *s)
 {
-	struct world w;
-	struct wire_volume volumes[] = { { .name = (char *)"blog_pgdata" }, { .name = (char *)"uploads" } };
-	CLEAN_STRS struct str_list warnings = { 0 };
-	cluster(&w);
-	world_add_service(&w, "db", 0, external);
-	say(&w, "n0", &(struct wire_volumes){ 0 });
-	say(&w, "n1", &(struct wire_volumes){ .volumes = { volumes, ARRAY_SIZE(volumes) } });
+	external(s);
+	s->mode.global = XNEW(struct md_empty);
+}
 
-	/* n2 may still have it. */
-	external_warn(w.s, &world_service(&w, "db")->spec, &warnings);
-	assert_int_equal(warnings.n, 0);
+static void a_task_waits_for_an_external_volume_that_no_node_has(void **)
+{
+	struct wire_volume volumes[] = { { .name = (char *)"blog_pgdata" },
+		                         { .name = (char *)"uploads" },
+		                         { .name = (char *)"pg-data", .empty = true } };
+	for (int global = 0; global <= 1; global++) {
+		struct world w;
+		CLEAN_STRS struct str_list warnings = { 0 };
+		cluster(&w);
+		world_add_service(&w, "db", 1, global ? external_on_each_node : external);
+		say(&w, "n1", &(struct wire_volumes){ .volumes = { volumes, 2 } });
 
-	say(&w, "n2", &(struct wire_volumes){ 0 });
-	external_warn(w.s, &world_service(&w, "db")->spec, &warnings);
-	assert_int_equal(warnings.n, 1);
-	assert_says(warnings.v[0], "Similar volumes: blog_pgdata on n1");
-	assert_null(strstr(warnings.v[0], "uploads"));
+		const char *why = wanted(&w, "db", 0)->status.err;
+		assert_running(&w, "db", NULL, 0);
+		assert_says(why, "which no node has. Similar volumes: blog_pgdata on n1. To");
+		assert_says(why, "meshctl volume create pg-data");
+		external_warn(w.s, &world_service(&w, "db")->spec, &warnings);
+		assert_int_equal(warnings.n, 1);
 
-	set_scale(&w, "db", 1);
-	run(&w);
-	const struct md_volume *made = store_by_name(w.s, STORE_VOLUME, "pg-data");
-	assert_true(made->made_empty);
-	world_close(&w);
+		say(&w, "n1", &(struct wire_volumes){ .volumes = { volumes, 3 } });
+		assert_running(&w, "db", NULL, global ? 3 : 1);
+		assert_int_equal(on_node(&w, "n1"), 1);
+		world_close(&w);
+	}
 }
 
 int main(void)
@@ -242,7 +247,7 @@ int main(void)
 		cmocka_unit_test(a_task_waits_for_a_missing_folder),
 		cmocka_unit_test(only_a_deleted_folder_of_a_removed_service_starts_afresh),
 		cmocka_unit_test(an_update_to_another_path_is_warned_of),
-		cmocka_unit_test(an_external_volume_that_no_node_has_is_named),
+		cmocka_unit_test(a_task_waits_for_an_external_volume_that_no_node_has),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
