@@ -213,6 +213,11 @@ static void mend_missing(const struct store *s, const struct md_volume *v, const
 		             "%s. If the data is gone for good: meshctl backup restore --repository REPOSITORY "
 		             "--env-file FILE --volume %s",
 		             first, title);
+	else if (v->path && volume_user(s, v->name, c->node.s))
+		finding_mend(f,
+		             "%s. To go on with what is at that path now, scale its services to 0. Then: meshctl "
+		             "volume use %s %s",
+		             first, title, ref_of(s, c));
 	else if (v->path)
 		finding_mend(f, "%s. To go on with what is at that path now: meshctl volume use %s %s", first, title,
 		             ref_of(s, c));

@@ -175,6 +175,7 @@ def test_a_renamed_folder_is_missing(site: Site, tmp_path: Path) -> None:
 
     here.rename(aside)
     wait_for(lambda: f"{data}|n2|missing" in "".join(site.listed()), what="the folder to be missed")
+    assert "Stop it first: meshctl service scale shop_db=0" in site.ctl("volume", "use", data, "n2", rc=1)
     restart(site, "db")
     run_advice(site, wait_why(site, "db", "go on with what is at that path now"), "volume use")
     assert site.sh("db", "ls -A /d") == [] and (aside / "rows").exists()

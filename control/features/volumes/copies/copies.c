@@ -214,6 +214,14 @@ void volume_give_up_deleted(struct store_tx *tx, const char *name)
 
 /* ---- requests ---- */
 
+/* A global service cannot be scaled. The caller frees the result. */
+static char *stop_command(const struct md_task *t)
+{
+	if (!t->slot)
+		return xasprintf("meshctl service rm %s", t->service_name);
+	return xasprintf("meshctl service scale %s=0", t->service_name);
+}
+
 /* A copy may become old unless a task that should go on has it. */
 static int check_unused(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c,
                         struct mesh_err *err)
@@ -224,9 +232,10 @@ static int check_unused(const struct store *s, const struct md_volume *v, const 
 	const struct md_task *t = volume_wanted_user(s, v->name, c->node.s);
 	if (!t)
 		return 0;
-	return mesh_fail(err, MESH_E_CONFLICT,
-	                 "volume %s: service %s uses the copy on %s. Stop it first: meshctl service scale %s=0",
-	                 md_volume_title(v), t->service_name, c->hostname, t->service_name);
+
+	CLEAN_FREE char *command = stop_command(t);
+	return mesh_fail(err, MESH_E_CONFLICT, "volume %s: service %s uses the copy on %s. Stop it first: %s",
+	                 md_volume_title(v), t->service_name, c->hostname, command);
 }
 
 static size_t copies_in_use(const struct md_volume *v, const char *except)
@@ -319,6 +328,37 @@ static int check_choice(const struct store_tx *tx, const char *name, const struc
 	return 0;
 }
 
+/* Does the task have other files under the volume's name than those at its path on the node? */
+static bool runs_on_other_files(const struct md_task *t, const struct md_volume *v, const char *node, const char *from)
+{
+	const struct md_volume_copy *c = md_volume_copy_on(v, t->node.s);
+	/* A container keeps the directory that was renamed, replaced or covered by a mount. */
+	if (streq(t->node.s, node))
+		return c && c->missing;
+
+	/* check_request judges the copies that the managers know. */
+	return !c && !from;
+}
+
+static int check_tasks(const struct store *s, const struct md_volume *v, const char *node, const char *from,
+                       struct mesh_err *err)
+{
+	STORE_EACH(s, STORE_TASK, struct md_task, t) {
+		if (!md_task_wanted(t) || t->status.state < MD_TASK_STARTING || ID_EMPTY(t->service))
+			continue;
+		if (!store_get(s, STORE_NODE, t->node.s))
+			continue;
+		if (!md_task_mounts(t, v->name, MD_MOUNTS_ALL) || !runs_on_other_files(t, v, node, from))
+			continue;
+
+		CLEAN_FREE char *command = stop_command(t);
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "volume %s: service %s runs on other files on %s. Stop it first: %s",
+		                 md_volume_title(v), t->service_name, store_node_name(s, t->node.s), command);
+	}
+	return 0;
+}
+
 int volume_use(struct store_tx *tx, const char *name, const struct md_node *node, const char *from,
                struct mesh_err *err)
 {
@@ -337,6 +377,9 @@ int volume_use(struct store_tx *tx, const char *name, const struct md_node *node
 
 	struct md_volume *v = volume_edit(tx, name);
 	rc = check_request(tx, v, from, node->meta.id, err);
+	if (rc)
+		return rc;
+	rc = check_tasks(store_tx_base(tx), v, node->meta.id, from, err);
 	if (rc)
 		return rc;
 

@@ -159,6 +159,36 @@ static void a_task_waits_for_a_missing_folder(void **)
 	world_close(&w);
 }
 
+static int use(struct world *w, const char *node, struct mesh_err *err)
+{
+	struct store_tx *tx = store_tx_new(w->s, w->now);
+	int rc = volume_use(tx, folder(w)->name, world_node(w, node), NULL, err);
+	if (rc)
+		store_tx_free(tx);
+	else
+		assert_int_equal(world_commit(w, tx), 0);
+	run(w);
+	return rc;
+}
+
+static void no_files_are_chosen_while_a_task_runs_on_others(void **)
+{
+	struct world w;
+	struct mesh_err err = { 0 };
+	db_on_n1(&w, true);
+	assert_int_equal(use(&w, "n2", NULL), MESH_E_CONFLICT);
+	assert_int_equal(use(&w, "n1", NULL), 0);
+
+	lists(&w, (struct wire_volume){ .missing = true, .deleted = true, .written = true });
+	assert_int_equal(use(&w, "n1", &err), MESH_E_CONFLICT);
+	assert_says(err.msg, "service db runs on other files on n1. Stop it first: meshctl service scale db=0");
+
+	set_scale(&w, "db", 0);
+	run(&w);
+	assert_int_equal(use(&w, "n1", NULL), 0);
+	world_close(&w);
+}
+
 static void only_a_deleted_folder_of_a_removed_service_starts_afresh(void **)
 {
 	struct world w;
@@ -245,6 +275,7 @@ int main(void)
 		cmocka_unit_test(written_data_is_kept_or_followed),
 		cmocka_unit_test(unwritten_files_follow_the_stack_file),
 		cmocka_unit_test(a_task_waits_for_a_missing_folder),
+		cmocka_unit_test(no_files_are_chosen_while_a_task_runs_on_others),
 		cmocka_unit_test(only_a_deleted_folder_of_a_removed_service_starts_afresh),
 		cmocka_unit_test(an_update_to_another_path_is_warned_of),
 		cmocka_unit_test(a_task_waits_for_an_external_volume_that_no_node_has),
