@@ -12,6 +12,7 @@
 #include "base/os/clock.h"
 #include "base/text/path.h"
 #include "control/agent/volume/folder.h"
+#include "control/agent/volume/folder_digest.h"
 #include "control/blocking/remote.h"
 
 #define LOOK_MAX 20000 /* A look at a path reads so many entries. */
@@ -88,4 +89,8 @@ void folder_look(const char *path, struct wire_path *out)
 	out->has_files = out->occupied && folder_has_files(path);
 	if (out->has_files)
 		(void)folder_walk(path, LOOK_MAX, add_file, out); /* A part is enough to compare two nodes. */
+
+	/* A share below the path may not answer. */
+	if (out->has_files && !remote_path(getpid(), "", path))
+		out->digest = folder_digest(path);
 }

@@ -560,6 +560,7 @@ static bool make_plan(struct placement *pl, const struct md_service *svc, const 
 	each_claim(pl, svc, t, add_volumes, p);
 	each_claim(pl, svc, t, find_folders, &search);
 
+	volume_plan_wait(p, search.why);
 	why->is_brief = search.awaited;
 	if (search.awaited)
 		buf_printf(&why->text, "pending task scheduling: %s has not said yet what it has at %s",

@@ -167,6 +167,13 @@ bool md_volume_copy_has_data(const struct md_volume_copy *c)
 	return !c->shared && (md_volume_copy_in_use(c) || !c->empty);
 }
 
+bool md_volume_copy_is_written(const struct md_volume *v, const struct md_volume_copy *c)
+{
+	if (!c->reported || c->shared)
+		return false;
+	return folder_is_name(v->name) ? c->written : !c->empty;
+}
+
 const struct md_volume_copy *md_volume_current(const struct md_volume *v)
 {
 	const struct md_volume_copy *best = NULL;

@@ -157,6 +157,8 @@ void md_volume_member_names(const struct md_volume_copy *c, struct str_list *out
 bool md_volume_copy_diverged(const struct md_volume_copy *c);
 /* May there be data in it? A copy in use may have got some since its node's last report. */
 bool md_volume_copy_has_data(const struct md_volume_copy *c);
+/* Has its node reported data in it? The files of a folder count only once a task has written them. */
+bool md_volume_copy_is_written(const struct md_volume *v, const struct md_volume_copy *c);
 
 /* ---- the volumes of a service ---- */
 

@@ -187,7 +187,8 @@ SCHEMA(SF(1, STR, "Path", path, 0),
        SF(6, STR, "MovedFrom", moved_from, 0),
        SF(7, BOOL, "File", file, 0),
        SF(8, STRS, "SameAs", same_as, 0),
-       SF(9, BOOL, "Absent", absent, 0));
+       SF(9, BOOL, "Absent", absent, 0),
+       SF(16, U64, "Digest", digest, 0));
 #undef T
 #define T wire_data
 SCHEMA(SF(1, U32, "Kind", kind, 0),

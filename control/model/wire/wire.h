@@ -231,6 +231,7 @@ struct wire_path {
 	char *moved_from;        /* The folder of this path is missing, and its data is here. */
 	struct str_list same_as; /* The folders of these paths are the same directory, by a symbolic link or a mount. */
 	bool absent;             /* A bind mount of the path would fail. */
+	uint64_t digest;         /* Equal files have the same one (folder_digest.h). Version 0.5.0 sends 0. */
 };
 struct wire_volumes {
 	SCH_LIST(struct wire_volume) volumes;

@@ -217,14 +217,28 @@ def test_a_task_goes_to_the_node_that_has_its_files(site: Site) -> None:
     for k in site.lab.nodes:
         site.on_node(k, site.folder / f"found/db{k}").mkdir(parents=True)
         site.on_node(k, site.folder / f"found/db{k}/rows").write_text(f"n{k}")
-        site.on_node(k, site.folder / "found/both").mkdir()
-        site.on_node(k, site.folder / "found/both/rows").write_text("row\n" * k)
-    said = deploy(site, "found", both=service("./both:/d"), **{f"{name}{k}": service(f"./db{k}:/d") for k in (2, 1) for name in "ab"})
-    assert "empty folder" not in said and said.count("different files") == 1
-    assert f"n2 and n1 have different files in {site.folder}/found/both" in said and site.node_of("both") == 2
+    said = deploy(site, "found", **{f"{name}{k}": service(f"./db{k}:/d") for k in (2, 1) for name in "ab"})
+    assert "empty folder" not in said
     for k in site.lab.nodes:
         assert site.sh(f"a{k}", "cat /d/rows") == site.sh(f"b{k}", "cat /d/rows") == [f"n{k}"]
         assert not site.on_node(3 - k, site.folder / f"found/db{k}").exists()
+
+
+def test_the_owner_chooses_among_different_files(site: Site) -> None:
+    for k in site.lab.nodes:
+        for name, text in ("rows/row", f"n{k}"), ("code/page", "page"), ("code/.git/index", "index" * k):
+            site.on_node(k, site.folder / "both" / name).parent.mkdir(parents=True)
+            site.on_node(k, site.folder / "both" / name).write_text(text)
+    (site.folder / "both").mkdir(exist_ok=True)
+    (site.folder / "both/stack.yml").write_text(stack(db=service("./rows:/d"), web=service("./code:/d")))
+    site.ctl("stack", "deploy", "-d", "--resolve-image", "never", "-c", site.folder / "both/stack.yml", "shop")
+    assert site.sh("web", "cat /d/page") == ["page"]
+
+    advice = " ".join(wait_why(site, "db", "several nodes have files for it").split())
+    assert not site.lab.running("shop_db")
+    assert all(f"meshctl volume use {site.folder}/both/rows n{k}" in advice for k in site.lab.nodes)
+    site.ctl("volume", "use", site.folder / "both/rows", "n2")
+    assert site.sh("db", "cat /d/row") == ["n2"]
 
 
 def test_nested_folders_and_an_inner_disk_are_restored_as_one(site: Site, tmp_path: Path) -> None:

@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/copies/advice.h"
 
+#include <sys/param.h>
+
 #include "base/core/mem.h"
 #include "base/os/clock.h"
 #include "base/spec/folders.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/objects/cluster.h"
 #include "control/model/volumes/backup.h"
+
+#define HOLDERS_NAMED_MAX 4
 
 static void put_titles(struct buf *b, const struct store_tx *tx, const struct str_list *volumes, const char *between)
 {
@@ -323,5 +327,59 @@ struct volume_wait advice_restored(const struct claimed_volume *cv, const struct
 	           volume_word(cv->tx, cv->name), md_node_name(late));
 	buf_printf(volume_wait_advice(&w), "go on without that node: meshctl node rm %s, or meshctl volume %s %s%s",
 	           ref, verb, volume_word(cv->tx, cv->name), operand);
+	return w;
+}
+
+static void put_holder(struct buf *b, const char *host, const struct advice_holder *h)
+{
+	char time[CLOCK_TEXT_MAX];
+	buf_puts(b, host);
+	if (h->size >= 0 && h->changed_at)
+		buf_printf(b, " (%lld bytes, changed %.19sZ)", (long long)h->size, clock_format(h->changed_at, time));
+}
+
+/* volume use would take the other copies from the services and members that have them. */
+static bool any_is_used(const struct store *s, const struct md_volume *v)
+{
+	size_t in_use = 0;
+	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
+		if (volume_is_bound(s, c) || volume_wanted_user(s, v->name, c->node.s))
+			return true;
+		if (md_volume_copy_in_use(c))
+			in_use++;
+	}
+	return in_use > 1;
+}
+
+struct volume_wait advice_several(const struct store_tx *tx, const struct md_volume *v, const char *service,
+                                  const struct advice_holders *holders)
+{
+	const struct store *s = store_tx_base(tx);
+	size_t named = MIN(holders->len, HOLDERS_NAMED_MAX);
+	struct volume_wait w = { 0 };
+
+	buf_printf(&w.text, "%s %s: several nodes have files for it: ", v->path ? MD_FOLDER_WAITS : MD_VOLUME_WAITS,
+	           md_volume_title(v));
+	for (size_t i = 0; i < named; i++) {
+		buf_puts(&w.text, i ? ", " : "");
+		put_holder(&w.text, claim_hostname(tx, v, holders->data[i].node), &holders->data[i]);
+	}
+	if (holders->len > named)
+		buf_printf(&w.text, ", and %zu more", holders->len - named);
+
+	bool is_used = any_is_used(s, v);
+	for (size_t i = 0; i < named; i++) {
+		const char *node = holders->data[i].node;
+		const char *host = claim_hostname(tx, v, node);
+		struct buf *advice = volume_wait_advice(&w);
+
+		buf_printf(advice, "go on with those of %s: ", host);
+		if (is_used)
+			buf_printf(advice, "meshctl service update --constraint-add node.hostname==%s %s", host,
+			           service);
+		else
+			buf_printf(advice, "meshctl volume use %s %s", md_volume_title(v),
+			           store_node_ref(s, node, host));
+	}
 	return w;
 }

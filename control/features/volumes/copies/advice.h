@@ -22,3 +22,14 @@ struct volume_wait advice_apart(const struct volume_plan *p, const struct claime
 struct volume_wait advice_gone(const struct claimed_volume *cv, const struct md_volume_copy *old);
 struct volume_wait advice_unknown(const char *name, const struct str_list *hosts);
 struct volume_wait advice_restored(const struct claimed_volume *cv, const struct md_node *late, const char *home);
+
+/* A node that has files under the name of a volume. */
+struct advice_holder {
+	const char *node;
+	int64_t size;       /* It is -1 if it is not measured. */
+	int64_t changed_at; /* It is 0 if it is not known. */
+};
+struct advice_holders VEC(struct advice_holder);
+/* The service may mean the files of any of these nodes. */
+struct volume_wait advice_several(const struct store_tx *tx, const struct md_volume *v, const char *service,
+                                  const struct advice_holders *holders);

@@ -146,7 +146,7 @@ struct rank {
 	bool used_by_another;
 	bool allowed; /* The task's constraints allow its node, or another service uses it. */
 	bool bound;   /* A service is bound to it, if only one that was removed. */
-	int64_t written_at;
+	bool has_data;
 };
 
 static bool ranks_higher(const struct rank *a, const struct rank *b)
@@ -157,7 +157,7 @@ static bool ranks_higher(const struct rank *a, const struct rank *b)
 		return a->allowed;
 	if (a->bound != b->bound)
 		return a->bound;
-	return a->written_at > b->written_at;
+	return a->has_data && !b->has_data;
 }
 
 /* Returns false if the copy does not suit the service at all. */
@@ -180,7 +180,7 @@ static bool rank_copy(const struct claimed_volume *cv, const struct md_volume_co
 		.used_by_another = another,
 		.allowed = matches || another,
 		.bound = c->services.n > 0,
-		.written_at = c->written_at,
+		.has_data = md_volume_copy_is_written(cv->v, c),
 	};
 	return true;
 }
@@ -203,18 +203,31 @@ const struct md_volume_copy *claim_best_copy(const struct claimed_volume *cv)
 	return best;
 }
 
-const char *claim_home(const struct claimed_volume *cv)
+/* Returns the node on which the store knows the service to have its data, or NULL. */
+static const char *known_home(const struct claimed_volume *cv)
 {
 	const struct md_volume_copy *bound = md_volume_copy_of(cv->v, cv->claim->service->spec.name);
 	if (bound && !bound->shared && !claim_never_filled(cv, bound))
 		return bound->node.s;
 	if (cv->v && cv->v->forgotten)
 		return NULL;
+	return last_node(cv);
+}
 
-	const char *last = last_node(cv);
-	if (last)
-		return last;
+const char *claim_home(const struct claimed_volume *cv)
+{
+	const char *known = known_home(cv);
+	if (known || (cv->v && cv->v->forgotten))
+		return known;
 
 	const struct md_volume_copy *best = claim_best_copy(cv);
 	return best ? best->node.s : NULL;
+}
+
+bool claim_is_candidate(const struct claimed_volume *cv, const struct md_volume_copy *c)
+{
+	struct rank rank, best;
+	if (cv->v->forgotten || known_home(cv) || !rank_copy(cv, c, &rank) || !rank.has_data)
+		return false;
+	return rank_copy(cv, claim_best_copy(cv), &best) && !ranks_higher(&best, &rank);
 }

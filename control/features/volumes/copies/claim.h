@@ -50,3 +50,5 @@ bool claim_used_by_another(const struct claimed_volume *cv, const struct md_volu
 const struct md_volume_copy *claim_best_copy(const struct claimed_volume *cv);
 /* Returns the node that has the service's data, or NULL. */
 const char *claim_home(const struct claimed_volume *cv);
+/* Has the copy data, and does nothing speak more for another? It is false if the store knows where the service has its data. */
+bool claim_is_candidate(const struct claimed_volume *cv, const struct md_volume_copy *c);

@@ -15,8 +15,7 @@
 
 #define HOSTS_NAMED_MAX 3
 
-/* Takes why. A plan keeps the first reason that it gets. */
-static void set_why(struct volume_plan *p, struct volume_wait why)
+void volume_plan_wait(struct volume_plan *p, struct volume_wait why)
 {
 	if (p->why.text.len)
 		buf_fini(&why.text);
@@ -40,16 +39,16 @@ static void require(struct volume_plan *p, const struct claimed_volume *cv, cons
 	const char *host = claim_hostname(cv->tx, cv->v, node);
 	const struct md_volume_copy *c = md_volume_copy_on(cv->v, node);
 	if (c && c->missing)
-		set_why(p, advice_missing(cv->tx, cv->name, host));
+		volume_plan_wait(p, advice_missing(cv->tx, cv->name, host));
 
 	/* A node that is away may have made a pass after its last report. */
 	bool compares = claim_can_check(claim_node(cv->tx, node)) && !p->takeover;
 	const struct md_volume_copy *ahead = compares ? md_volume_ahead(cv->v, c) : NULL;
 	if (ahead)
-		set_why(p, advice_behind(volume_word(cv->tx, cv->name), host, ahead));
+		volume_plan_wait(p, advice_behind(volume_word(cv->tx, cv->name), host, ahead));
 
 	if (!ID_EMPTY(p->node) && !streq(p->node.s, node)) {
-		set_why(p, advice_apart(p, cv, node));
+		volume_plan_wait(p, advice_apart(p, cv, node));
 		return;
 	}
 
@@ -144,7 +143,21 @@ static void check_old_copies(struct volume_plan *p, const struct claimed_volume 
 
 	const struct md_volume_copy *c = latest_old_copy(cv);
 	if (c && !cv->v->forgotten)
-		set_why(p, advice_gone(cv, c));
+		volume_plan_wait(p, advice_gone(cv, c));
+}
+
+/* Nothing says which of several copies with data is the service's, so the user has to. */
+static void check_rivals(struct volume_plan *p, const struct claimed_volume *cv)
+{
+	CLEAN_VEC struct advice_holders holders = { 0 };
+	for (size_t i = 0; i < claim_copies(cv); i++) {
+		const struct md_volume_copy *c = &cv->v->copies.v[i];
+		if (claim_is_candidate(cv, c))
+			vec_push(&holders, ((struct advice_holder){ c->node.s, c->size, c->written_at }));
+	}
+
+	if (holders.len > 1)
+		volume_plan_wait(p, advice_several(cv->tx, cv->v, cv->claim->service->spec.name, &holders));
 }
 
 static bool slot_was_assigned(const struct volume_claim *c)
@@ -183,7 +196,7 @@ static void check_unknown_nodes(struct volume_plan *p, const struct claimed_volu
 	if (hosts.n == 1 && !claim_best_copy(cv))
 		require(p, cv, node);
 	else if (hosts.n)
-		set_why(p, advice_unknown(cv->name, &hosts));
+		volume_plan_wait(p, advice_unknown(cv->name, &hosts));
 }
 
 /* ---- volumes that give a preference ---- */
@@ -246,12 +259,12 @@ static void add_required(struct volume_plan *p, const struct claimed_volume *cv)
 	const struct md_node *late = generations_awaited(store_tx_base(cv->tx), cv->v, &cv->claim->task->spec);
 	const char *home = claim_home(cv);
 	if (late)
-		set_why(p, advice_restored(cv, late, home));
+		volume_plan_wait(p, advice_restored(cv, late, home));
 
 	const struct md_volume_copy *heir = md_volume_heir(cv->v);
 	const struct md_volume_copy *lost = heir ? md_volume_current(cv->v) : NULL;
 	if (heir && heir->takeover > MD_TAKEOVER_TRIED)
-		set_why(p, advice_recalled(cv->name, lost ? lost->hostname : "NODE", heir));
+		volume_plan_wait(p, advice_recalled(cv->name, lost ? lost->hostname : "NODE", heir));
 
 	if (lost && streq(home, lost->node.s)) {
 		p->takeover = true;
@@ -271,6 +284,7 @@ static void add_required(struct volume_plan *p, const struct claimed_volume *cv)
 	const struct md_volume_copy *c = home ? md_volume_copy_on(cv->v, home) : NULL;
 	if ((!c || !c->services.n) && !folder_is_name(cv->name))
 		check_unknown_nodes(p, cv);
+	check_rivals(p, cv);
 }
 
 static void add_use(struct volume_plan *p, const struct claimed_volume *cv, enum md_affinity affinity)

@@ -33,6 +33,8 @@ struct volume_plan {
 void volume_plan_add(struct volume_plan *p, const struct store_tx *tx, const struct volume_claim *c);
 /* Adds what its folders ask for, after the volumes of all members. */
 void volume_plan_add_folders(struct volume_plan *p, const struct store_tx *tx, const struct volume_claim *c);
+/* Takes why, whose text may be empty. A plan keeps the first reason that it gets. */
+void volume_plan_wait(struct volume_plan *p, struct volume_wait why);
 void volume_plan_fini(struct volume_plan *p);
 /* Has the nodes look at the unchecked copies, by a new generation that the task notes. */
 void volume_plan_check(const struct volume_plan *p, struct store_tx *tx, struct md_task *t);

@@ -3,6 +3,7 @@
 
 #include "base/core/mem.h"
 #include "base/text/path.h"
+#include "control/features/volumes/copies/advice.h"
 #include "control/manager/scheduler/scheduler.h"
 
 bool search_are_nested(const struct md_volume *a, const struct md_volume *b)
@@ -12,7 +13,6 @@ bool search_are_nested(const struct md_volume *a, const struct md_volume *b)
 	return path_below(a->path, b->path) || path_below(b->path, a->path);
 }
 
-/* A checkout on each node may have a few files there, so the node with the most has the data. */
 bool search_is_better(const struct wire_path *a, const struct wire_path *b)
 {
 	if (!a || (!a->has_files && !a->moved_from))
@@ -21,9 +21,14 @@ bool search_is_better(const struct wire_path *a, const struct wire_path *b)
 		return true;
 	if (!a->moved_from != !b->moved_from)
 		return a->moved_from;
-	if (!a->same_as.n != !b->same_as.n)
-		return a->same_as.n;
-	return a->size > b->size;
+	return a->same_as.n && !b->same_as.n;
+}
+
+static bool have_same_files(const struct wire_path *a, const struct wire_path *b)
+{
+	if (a->digest && b->digest)
+		return a->digest == b->digest;
+	return a->size == b->size;
 }
 
 static bool is_asked(const struct md_node *n, const struct md_task *t)
@@ -89,13 +94,31 @@ static bool find_best(struct folder_search *x, const struct md_volume *v, const 
 	return true;
 }
 
-/* Returns the only node with the best answer. If there are several, it returns NULL, and the others are avoided. */
+static void note_rivals(struct folder_search *x, const struct md_volume *v, const struct md_task *t,
+                        const struct wire_path *best)
+{
+	CLEAN_VEC struct advice_holders holders = { 0 };
+	STORE_EACH(store_tx_base(x->tx), STORE_NODE, struct md_node, n) {
+		const struct wire_path *answer = is_asked(n, t) ? answer_of(x, v, n) : NULL;
+		if (!search_is_better(best, answer))
+			vec_push(&holders, ((struct advice_holder){ n->meta.id, answer->size, answer->modified_at }));
+	}
+
+	if (!x->why.text.len)
+		x->why = advice_several(x->tx, v, t->service_name, &holders);
+}
+
+/*
+ * Returns the only node with the best answer. If several have the same files, it returns NULL, and the others are avoided.
+ * If their files differ, the task waits.
+ */
 static const struct md_node *choose_holder(struct folder_search *x, const struct md_volume *v, const struct md_task *t,
                                            const struct wire_path *best, const struct md_node *nested)
 {
 	CLEAN_STRS struct str_list others = { 0 };
 	const struct md_node *holder = NULL;
 	size_t holders = 0;
+	bool differ = false;
 
 	STORE_EACH(store_tx_base(x->tx), STORE_NODE, struct md_node, n) {
 		const struct wire_path *answer = is_asked(n, t) ? answer_of(x, v, n) : NULL;
@@ -106,6 +129,7 @@ static const struct md_node *choose_holder(struct folder_search *x, const struct
 		if (!search_is_better(best, answer)) {
 			holder = n;
 			holders++;
+			differ |= !have_same_files(best, answer);
 		} else if (is_asked(n, t)) {
 			strs_add(&others, n->meta.id);
 		}
@@ -113,6 +137,8 @@ static const struct md_node *choose_holder(struct folder_search *x, const struct
 	if (holders == 1 || best->moved_from)
 		return holder;
 
+	if (differ)
+		note_rivals(x, v, t, best);
 	strs_add_all(&x->avoid, &others);
 	return NULL;
 }

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "control/features/volumes/copies/claim.h"
+#include "control/features/volumes/copies/wait.h"
 #include "control/model/wire/wire.h"
 
 struct folder_search {
@@ -17,6 +18,7 @@ struct folder_search {
 	const struct md_node *awaited; /* This node has not answered yet. */
 	const char *path;              /* It was asked about this path, which is borrowed from the transaction. */
 	struct str_list avoid;         /* These nodes lack files that several others have. The caller clears it. */
+	struct volume_wait why;        /* Several nodes have different files. The caller frees its text. */
 };
 
 /* Gives each new folder of the claim a copy on its node, if there is one. */

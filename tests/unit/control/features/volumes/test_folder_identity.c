@@ -70,7 +70,7 @@ static void all_nodes_are_asked_before_a_folder_is_made(void **)
 	cluster(&w);
 	world_add_service(&w, "db", 1, saved);
 	run(&w);
-	answer(&w, "n0", 1);
+	answer(&w, "n0", 0);
 	answer(&w, "n1", 0);
 	assert_true(ID_EMPTY(wanted(&w, "db", 1)->node));
 	assert_says(where(&w, "db"), "n2");
@@ -189,6 +189,40 @@ static void no_files_are_chosen_while_a_task_runs_on_others(void **)
 	world_close(&w);
 }
 
+/* n0 and n2 have files of one size at the path. */
+static void db_with_two_holders(struct world *w, uint64_t digest_on_n2)
+{
+	struct wire_path look = { .path = (char *)"/p/data", .has_files = true, .size = 9, .digest = 1 };
+	cluster(w);
+	world_add_service(w, "db", 1, saved);
+	say(w, "n0", &(struct wire_volumes){ .paths = { &look, 1 } });
+	answer(w, "n1", 0);
+	look.digest = digest_on_n2;
+	say(w, "n2", &(struct wire_volumes){ .paths = { &look, 1 } });
+}
+
+static void the_owner_chooses_among_different_files(void **)
+{
+	struct world w;
+	db_with_two_holders(&w, 3);
+	assert_says(where(&w, "db"), "waits for folder /p/data: several nodes have files for it");
+	assert_says(where(&w, "db"), "meshctl volume use /p/data n0");
+	assert_says(where(&w, "db"), "meshctl volume use /p/data n2");
+
+	assert_int_equal(use(&w, "n2", NULL), 0);
+	assert_string_equal(where(&w, "db"), "n2");
+	world_close(&w);
+}
+
+static void equal_checkouts_hold_up_no_task(void **)
+{
+	struct world w;
+	db_with_two_holders(&w, 1);
+	assert_running(&w, "db", NULL, 1);
+	assert_string_not_equal(where(&w, "db"), "n1");
+	world_close(&w);
+}
+
 static void only_a_deleted_folder_of_a_removed_service_starts_afresh(void **)
 {
 	struct world w;
@@ -276,6 +310,8 @@ int main(void)
 		cmocka_unit_test(unwritten_files_follow_the_stack_file),
 		cmocka_unit_test(a_task_waits_for_a_missing_folder),
 		cmocka_unit_test(no_files_are_chosen_while_a_task_runs_on_others),
+		cmocka_unit_test(the_owner_chooses_among_different_files),
+		cmocka_unit_test(equal_checkouts_hold_up_no_task),
 		cmocka_unit_test(only_a_deleted_folder_of_a_removed_service_starts_afresh),
 		cmocka_unit_test(an_update_to_another_path_is_warned_of),
 		cmocka_unit_test(a_task_waits_for_an_external_volume_that_no_node_has),

@@ -58,9 +58,10 @@ static void an_upgraded_service_without_tasks_finds_its_data(void **)
 
 	report(&w, "n2", "rows", MB, 2);
 	scale(&w, "db", 1);
-	assert_string_equal(where(&w, "db", 0), "n2");
-	assert_string_equal(wanted(&w, "db", 0)->volume_note,
-	                    "volume rows is the copy on n2; n1 has another with data");
+	assert_says(where(&w, "db", 0), "waits for volume rows: several nodes have files for it");
+	assert_says(where(&w, "db", 0), "meshctl volume use rows n1");
+	assert_int_equal(choose(&w, "rows", "n1"), 0);
+	assert_string_equal(where(&w, "db", 0), "n1");
 	world_close(&w);
 }
 
