@@ -185,6 +185,8 @@ int objects_unpin(struct adoption *a, struct cli *c, struct mesh_err *err)
 			    !list_find(jo(s, "Spec." SPEC_CONSTRAINTS), "", rule))
 				json_array_remove(rules, i);
 		}
+		if (jf(s, "First." SPEC_MAX_REPLICAS) && !jf(s, "Spec." SPEC_MAX_REPLICAS))
+			jdel(members, SPEC_MAX_REPLICAS);
 		rc = rc ?: object_update(c, "services", js(s, "Name"), members, err);
 	}
 	return rc;

@@ -1,5 +1,5 @@
 # Each task of web has a cache of its own, which it reaches at localhost:6379, and a helper that sends what web leaves
-# in a volume.
+# in a volume. With mesh.strategy the pods run on several nodes, and each node has its own spool.
 services:
   web:
     image: registry.example/shop:7
@@ -10,6 +10,7 @@ services:
       replicas: 3
       labels:
         mesh.pod: shop
+        mesh.strategy: spread
   cache:
     image: redis:8
     deploy:
@@ -23,5 +24,6 @@ services:
       replicas: 3
       labels:
         mesh.pod: shop
+        mesh.strategy: spread
 volumes:
   spool:

@@ -594,7 +594,7 @@ def test_pools_and_the_warnings_of_dialogs(s: Scene, tmp_path: Path) -> None:
     page.go("#/services/shop_front")
     page.click("Scale", "button")
     page.fill("[name=replicas]", "2")
-    page.sees("split the data in shop_rows:", ".notice")
+    page.sees("Several tasks then use shop_rows:", ".notice")
     page.click("Cancel", "footer button")
 
     repo = Repository(tmp_path)

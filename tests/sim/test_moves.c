@@ -92,6 +92,24 @@ static void what_belongs_together_moves_together(void **)
 	moves_close(&x);
 }
 
+static void a_drain_moves_a_volume_with_all_its_replicas(void **)
+{
+	struct moves x;
+	moves_open(&x, 1);
+	add_service(&x, "many", 3, .volumes = { "data", "logs" });
+	moves_spread(&x);
+	WORLD_EDIT(&x.w, STORE_NODE, world_node(&x.w, "n0")->meta.id, struct md_node, n,
+	           n->spec.availability = MD_AVAIL_DRAIN);
+	run_s(&x, 1);
+	run_until(&x, MD_MOVE_DONE);
+
+	int target = data_on(&x, "data");
+	assert_that(&x, target > 0 && data_on(&x, "logs") == target);
+	for (uint64_t slot = 1; slot <= 3; slot++)
+		assert_that(&x, runs_on(&x, "many", slot) == target);
+	moves_close(&x);
+}
+
 static void a_volume_that_is_added_meanwhile_goes_along(void **)
 {
 	struct moves x;
@@ -571,6 +589,7 @@ int main(void)
 		cmocka_unit_test(a_task_that_writes_much_moves_too),
 		cmocka_unit_test(an_upgrade_cancels_a_pass_without_a_generation),
 		cmocka_unit_test(what_belongs_together_moves_together),
+		cmocka_unit_test(a_drain_moves_a_volume_with_all_its_replicas),
 		cmocka_unit_test(a_volume_that_is_added_meanwhile_goes_along),
 		cmocka_unit_test(requests_that_cannot_work_are_refused),
 		cmocka_unit_test(a_copy_that_was_given_up_is_not_replaced),

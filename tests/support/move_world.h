@@ -57,6 +57,7 @@ struct copy {
 struct container {
 	char task[ID_SIZE], service[16];
 	unsigned volumes; /* a bit for each */
+	uint64_t slot;
 	bool stopping;
 	int stop_ticks;
 	bool frozen;   /* by the node's fence */
@@ -528,12 +529,13 @@ static inline bool is_known_behind(struct moves *x, const struct move_node *n, i
 /* Services whose names begin alike are one program. The node waits only for tasks whose start a restore has forgotten. */
 static inline void start(struct moves *x, struct move_node *n, const struct md_task *t)
 {
-	struct container c = { .volumes = volumes_of(t), .stop_ticks = x->stop_ticks };
+	struct container c = { .volumes = volumes_of(t), .slot = t->slot, .stop_ticks = x->stop_ticks };
 	VEC_EACH(&n->running, const struct container, o) {
 		const struct md_task *known = store_get(x->w.s, STORE_TASK, o->task);
 		if (o->volumes & c.volumes && o->stopping && (!known || *known->move))
 			return;
-		bool two_writers = o->volumes & c.volumes && !strncmp(o->service, t->service_name, 2);
+		bool are_replicas = streq(o->service, "many") && o->slot != t->slot; /* They share a volume. */
+		bool two_writers = o->volumes & c.volumes && !strncmp(o->service, t->service_name, 2) && !are_replicas;
 		assert_that(x, !two_writers);
 	}
 	if (!prepare(x, n, t))

@@ -261,6 +261,11 @@ static void place(const json_t *machines, json_t *s, json_t *plan)
 	}
 	jset(s, "First", json_deep_copy(spec));
 	json_decref(data_pin(machines, ji(s, "Running") ? jo(s, "Nodes") : NULL, jo(s, "First")));
+
+	/* With a limit, even one that all replicas fit under, they do not gather on one copy of their volume. */
+	bool has_copies = jb(s, "Loose") && json_array_size(jo(s, "Nodes")) > 1;
+	if (has_copies && jf(spec, SPEC_REPLICAS) > 1 && !jf(spec, SPEC_MAX_REPLICAS))
+		jset(s, "First." SPEC_MAX_REPLICAS, json_incref(jo(spec, SPEC_REPLICAS)));
 }
 
 void adopt_plan_services(const json_t *survey, json_t *plan)

@@ -18,6 +18,7 @@
 #define SPEC_IMAGE SPEC_CONTAINER ".Image"
 #define SPEC_MOUNTS SPEC_CONTAINER ".Mounts"
 #define SPEC_CONSTRAINTS "TaskTemplate.Placement.Constraints"
+#define SPEC_MAX_REPLICAS "TaskTemplate.Placement.MaxReplicas"
 #define SPEC_REPLICAS "Mode.Replicated.Replicas"
 /* The name of the service, image and containers that an adoption adds to Docker for a time. */
 #define ADOPT_HELPER "mesh-adopt"

@@ -44,11 +44,9 @@ static void warn_of_writers(const struct admission *a, const struct md_service *
 	md_volume_uses(next, 1, &u);
 	LIST_EACH(&u.use, const struct md_volume_use, use)
 		if (use->affinity == MD_AFFINITY_PREFERRED && use->exclusive)
-			strs_addf(
-				a->warnings,
-				"several tasks now write volume %s. Those on one node share its files, which damages a "
-				"database; those on other nodes get a volume without these files",
-				use->name);
+			strs_addf(a->warnings, "several tasks now write volume %s, which damages a database%s",
+			          use->name,
+			          use->together ? "" : ". Those on other nodes get a volume without its files");
 	md_volume_uses_fini(&u);
 }
 
@@ -164,6 +162,8 @@ static void on_volume(struct volumes *v, const struct md_volume *was, const stru
 		if (!before || restamped || before->takeover != c->takeover)
 			changed = true;
 		else if (is->path && (before->empty != c->empty || before->shared != c->shared)) /* It may bind now. */
+			changed = true;
+		else if (md_volume_copy_is_written(was, before) != md_volume_copy_is_written(is, c))
 			changed = true;
 		if (restamped && (c->role != COPY_CURRENT || c->accepts) && (c->missing || !c->reported))
 			given_up = true;

@@ -7,6 +7,7 @@
 #include "control/features/volumes/copies/binding.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/copies/plan.h"
+#include "control/features/volumes/copies/replicas.h"
 #include "control/features/volumes/folders/search.h"
 #include "control/features/volumes/sharing.h"
 #include "control/manager/orchestrator/step/agenda.h"
@@ -685,6 +686,7 @@ bool placement_bound(const struct store *s, const struct md_service *svc, const 
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	md_task_volume_uses(svc, t, &uses);
 	volume_add_stored_task_folders(s, svc, t, &uses);
+	replicas_settle_stored(s, svc, &uses);
 	if (has_binding_copy(s, &uses))
 		return true;
 	if (!md_pod_name(&t->service_labels))

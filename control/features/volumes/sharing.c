@@ -2,6 +2,7 @@
 #include "control/features/volumes/sharing.h"
 
 #include "control/features/volumes/copies/copies.h"
+#include "control/features/volumes/copies/replicas.h"
 #include "control/features/volumes/folders/search.h"
 #include "control/features/volumes/moves/requests.h"
 #include "control/model/labels/labels.h"
@@ -23,6 +24,7 @@ static void add_binding(const struct store_tx *tx, const struct md_service *s, u
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	md_volume_uses(s, slot, &uses);
 	volume_add_slot_folders(tx, s, slot, &uses);
+	replicas_settle(tx, s, &uses);
 	add_required(&uses, names);
 
 	LIST_EACH(&uses.use, const struct md_volume_use, use) {
@@ -238,6 +240,7 @@ enum cause sharing_gather(struct mover *mv, const struct md_service *svc, const 
 	CLEAN_STRS struct str_list names = { 0 };
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	md_volume_uses(svc, t->slot, &uses); /* A folder by itself moves only on request. */
+	replicas_settle(mv->tx, svc, &uses);
 	add_required(&uses, &names);
 	if (are_usable(mv->tx, svc, &names))
 		return CAUSE_NONE;

@@ -375,6 +375,43 @@ static bool is_written_by_member(const struct md_service_spec *s, const struct m
 	return slot && !m->read_only && md_is_stateful(&s->labels) && !md_labels_replaceable(&s->labels);
 }
 
+static bool has_data_by_slot_or_node(const struct md_container_spec *c)
+{
+	if (c)
+		LIST_EACH(&c->mounts, const struct md_mount, m)
+			if (m->source && (strstr(m->source, ".Task.Slot") || strstr(m->source, ".Node.")))
+				return true;
+	return false;
+}
+
+bool md_service_spreads(const struct md_service_spec *s)
+{
+	const struct md_placement *p = s->task.placement;
+	if (streq(smap_get(&s->labels, "mesh.strategy"), "spread") || (p && (p->max_replicas || p->preferences.n)))
+		return true;
+	if (md_is_stateful(&s->labels) || has_data_by_slot_or_node(s->task.container))
+		return true;
+
+	/* Two replicas cannot open the same port of a node. */
+	if (s->endpoint)
+		LIST_EACH(&s->endpoint->ports, const struct md_port, port)
+			if (port->mode == MD_PUBLISH_HOST && port->published)
+				return true;
+	LIST_EACH(&s->task.networks, const struct md_network_config, network)
+		if (streq(network->target, "host"))
+			return true;
+	return false;
+}
+
+static bool is_written_together(const struct md_service_spec *s, const struct md_mount *m, bool own)
+{
+	if (own || m->read_only || md_service_mode_of(s) != MD_MODE_REPLICATED)
+		return false;
+	if (md_labels_replaceable(&s->labels) || md_service_spreads(s))
+		return false;
+	return !path_is_scratch(m->target ?: "");
+}
+
 static struct md_volume_use *use_named(struct md_volume_uses *u, const char *name)
 {
 	for (size_t i = 0; i < u->use.n; i++)
@@ -405,6 +442,8 @@ static void list_uses(const struct md_service_spec *s, const struct owner *o, co
 		use->exclusive = use->exclusive || is_exclusive(s, m, own);
 		use->of_member |= is_written_by_member(s, m, slot);
 		use->of_member &= use->affinity != MD_AFFINITY_NONE;
+		use->together |= is_written_together(s, m, own);
+		use->together &= use->affinity != MD_AFFINITY_NONE;
 	}
 }
 
@@ -448,6 +487,7 @@ static void add_bind_use(const struct md_service_spec *s, const struct owner *o,
 	use->own = use->by_slot || md_service_runs_alone(s);
 	use->affinity = affinity_of(s, m, use->own);
 	use->exclusive |= is_exclusive(s, m, use->own);
+	use->together |= is_written_together(s, m, use->own);
 	use->of_member |= is_written_by_member(s, m, slot);
 
 	CLEAN_FREE char *label = xasprintf(FOLDER_LABEL "%s", m->target ?: "");

@@ -174,6 +174,7 @@ struct md_volume_use {
 	bool by_slot;   /* each slot has another name */
 	bool exclusive; /* the task writes it, so no other task of its slot may run with it */
 	bool of_member; /* a member writes it, so the copy that it gets stays its own */
+	bool together;  /* Replicas write it, and are to see the same files (features/volumes/copies/replicas.h). */
 	/* Only the use of a bind mount has the other fields. */
 	char *path;
 	bool saved, unsaved; /* The service's label for the mount asks for backups, or is "false". */
@@ -200,6 +201,8 @@ bool md_spec_has_volumes(const struct md_task_spec *spec);
 bool md_task_has_volumes(const struct md_task *t);
 /* Do two tasks of the service never run at once, except to replace each other? */
 bool md_service_runs_alone(const struct md_service_spec *s);
+/* Does the spec ask for replicas on several nodes, even if they write one volume? */
+bool md_service_spreads(const struct md_service_spec *s);
 /* Does a volume bind its tasks? */
 bool md_service_bound(const struct md_service *s);
 /* Does it have a volume that is named by slot? */

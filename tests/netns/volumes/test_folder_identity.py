@@ -241,6 +241,20 @@ def test_the_owner_chooses_among_different_files(site: Site) -> None:
     assert site.sh("db", "cat /d/row") == ["n2"]
 
 
+def test_replicas_share_a_new_folder_and_spread_over_checkouts(site: Site) -> None:
+    for k in site.lab.nodes:
+        site.on_node(k, site.folder / "replicas/html").mkdir(parents=True)
+        site.on_node(k, site.folder / "replicas/html/index").write_text("page")
+    app, web = service("./uploads:/d", replicas=2), service("./html:/d", replicas=2)
+    del app["network_mode"], web["network_mode"]  # Replicas on the host's network always spread.
+    deploy(site, "replicas", app=app, web=web)
+
+    first, second = site.lab.wait_running("shop_app", 2)
+    site.lab.exec(first, "sh", "-c", "echo photo >/d/photo")
+    assert site.lab.exec(second, "cat", "/d/photo").stdout == "photo\n"
+    assert len({task["NodeID"] for task in site.lab.wait_running("shop_web", 2)}) == 2
+
+
 def test_nested_folders_and_an_inner_disk_are_restored_as_one(site: Site, tmp_path: Path) -> None:
     repo, outer = Restic(tmp_path), site.folder / "nested/app"
     deploy(site, "nested", app=service("./app:/d"), uploads=service("./app/uploads:/d"))

@@ -62,7 +62,7 @@ function scale({ Spec, Autoscale }) {
 		body: () => [
 			field('Tasks', form, 'replicas', { type: 'number', min: 0, required: true }),
 			volumes.length > 0 && Number(form.replicas) > Math.max(before, 1) && notice('warning',
-				`This can split the data in ${volumes.join(', ')}: a task on another node gets its own volume, without these files. Tasks on one node share theirs.`),
+				`Several tasks then use ${volumes.join(', ')}: two database servers on one volume damage it.`),
 		],
 		args: () => ['service', 'scale', '--detach', `${Spec.Name}=${form.replicas}`],
 	};

@@ -2,6 +2,7 @@
 /* What a drain of a node does with its data. */
 #include "base/spec/folders.h"
 #include "base/text/path.h"
+#include "control/features/volumes/copies/replicas.h"
 #include "control/features/volumes/moves/drain.h"
 
 #include "base/os/clock.h"
@@ -78,7 +79,9 @@ static bool represents_service(const struct store *s, const struct md_task *t)
 static bool binds_service(const struct store *s, const struct md_task *t, const struct md_mount *m)
 {
 	CLEAN_VOLUME_USES struct md_volume_uses folders = { 0 };
-	volume_add_stored_task_folders(s, store_get(s, STORE_SERVICE, t->service.s), t, &folders);
+	const struct md_service *svc = store_get(s, STORE_SERVICE, t->service.s);
+	volume_add_stored_task_folders(s, svc, t, &folders);
+	replicas_settle_stored(s, svc, &folders);
 
 	LIST_EACH(&folders.use, const struct md_volume_use, use) {
 		const struct md_volume *v = store_by_name(s, STORE_VOLUME, use->name);

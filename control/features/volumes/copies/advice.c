@@ -198,6 +198,11 @@ static void put_advice(struct volume_wait *w, const struct volume_plan *p, const
 	if (n && n->status.state == MD_NODE_READY) {
 		buf_printf(volume_wait_advice(w), "take the data elsewhere: meshctl volume move %s NODE",
 		           volume_word(tx, p->volumes.v[0]));
+		if (p->replicas_of)
+			buf_printf(volume_wait_advice(w),
+			           "give each node its own files: meshctl service update --label-add "
+			           "mesh.strategy=spread %s",
+			           p->replicas_of);
 	} else {
 		put_no_failover(&w->text, volume_get(tx, p->volumes.v[0]));
 		advise_without_node(w, tx, p);

@@ -4,6 +4,7 @@
 #include "base/core/mem.h"
 #include "base/spec/folders.h"
 #include "control/features/volumes/copies/generations.h"
+#include "control/features/volumes/copies/replicas.h"
 #include "control/model/volumes/stamp.h"
 #include "control/features/volumes/copies/members.h"
 
@@ -118,9 +119,30 @@ static bool stays_in_use(const struct store_tx *tx, const struct md_task *t, con
 	return false;
 }
 
+/* A replica that runs on an empty copy does not take its service from the one with the data. */
+static bool should_bind_replicas(const struct store_tx *tx, const struct md_service *s, const struct md_task *t,
+                                 const struct md_volume_use *use, enum volume_take mode)
+{
+	const struct store *store = store_tx_base(tx);
+	const struct md_volume *v = volume_get(tx, use->name);
+	const struct md_volume_copy *bound = md_volume_copy_of(v, s->spec.name);
+	const struct md_volume_copy *here = md_volume_copy_on(v, t->node.s);
+	if (here && (here == bound || here->role != COPY_CURRENT))
+		return false;
+	if (mode == VOLUME_TAKE_PLANNED)
+		return true;
+	if (generations_awaited(store, v, &t->spec))
+		return false;
+
+	const struct md_volume_copy *written = replicas_written_copy(store, s, v);
+	return written && written == here;
+}
+
 static bool should_bind(const struct store_tx *tx, const struct md_service *s, const struct md_task *t,
                         const struct md_volume_use *use, enum volume_take mode)
 {
+	if (use->together)
+		return should_bind_replicas(tx, s, t, use, mode);
 	if (!use->own || use->affinity == MD_AFFINITY_NONE)
 		return false;
 
@@ -160,6 +182,7 @@ void volume_plan_take(struct store_tx *tx, const struct md_service *s, const str
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	md_task_volume_uses(s, t, &uses);
 	volume_add_task_folders(tx, s, t, &uses);
+	replicas_settle(tx, s, &uses);
 	LIST_EACH(&uses.use, const struct md_volume_use, use) {
 		if (use->path)
 			volume_add_folder(tx, use, n);

@@ -14,7 +14,7 @@ enum volume_take {
 	VOLUME_TAKE_PLANNED, /* The task has just got its node by a plan. */
 	VOLUME_TAKE_RUNNING, /* The task has started already, so its service leaves no copy that binds it. */
 };
-/* Binds the service to the copies on the task's node, for the volumes that no other slot has. */
+/* Binds the service to the copies on the task's node, for the volumes that no other slot has on another node. */
 void volume_plan_take(struct store_tx *tx, const struct md_service *s, const struct md_task *t, enum volume_take mode);
 /* Names in the task the copies that its node must have, and notes a takeover as tried. */
 void volume_plan_expect(struct store_tx *tx, struct md_task *t);

@@ -2,6 +2,7 @@
 #include "control/features/volumes/copies/claim.h"
 
 #include "control/features/volumes/copies/generations.h"
+#include "control/features/volumes/copies/replicas.h"
 #include "control/manager/scheduler/scheduler.h"
 
 const struct md_node *claim_node(const struct store_tx *tx, const char *id)
@@ -206,6 +207,11 @@ const struct md_volume_copy *claim_best_copy(const struct claimed_volume *cv)
 /* Returns the node on which the store knows the service to have its data, or NULL. */
 static const char *known_home(const struct claimed_volume *cv)
 {
+	const struct md_volume_copy *written =
+		cv->together ? replicas_written_copy(store_tx_base(cv->tx), cv->claim->service, cv->v) : NULL;
+	if (written)
+		return written->node.s;
+
 	const struct md_volume_copy *bound = md_volume_copy_of(cv->v, cv->claim->service->spec.name);
 	if (bound && !bound->shared && !claim_never_filled(cv, bound))
 		return bound->node.s;

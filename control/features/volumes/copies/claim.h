@@ -24,6 +24,7 @@ struct claimed_volume {
 	const struct volume_claim *claim;
 	const char *name;
 	const struct md_volume *v; /* It is NULL if the managers know no copy. */
+	bool together;             /* The service's replicas are to have one copy (replicas.h). */
 };
 
 /* Returns NULL if the node was removed. */

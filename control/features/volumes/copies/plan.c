@@ -7,6 +7,8 @@
 #include "base/spec/folders.h"
 #include "control/features/volumes/copies/advice.h"
 #include "control/features/volumes/copies/generations.h"
+#include "control/features/volumes/copies/replicas.h"
+#include "control/manager/scheduler/scheduler.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/objects/cluster.h"
 #include "control/model/volumes/plugins.h"
@@ -57,6 +59,8 @@ static void require(struct volume_plan *p, const struct claimed_volume *cv, cons
 	strs_add_once(&p->volumes, cv->name);
 	if (c && strs_has(&c->services, cv->claim->service->spec.name))
 		p->bound = true;
+	if (cv->together)
+		p->replicas_of = cv->claim->service->spec.name;
 	if (several_in_use(cv))
 		str_set(&p->from, store_node_ref(store_tx_base(cv->tx), node, host));
 }
@@ -252,6 +256,22 @@ static void prefer_last(struct volume_plan *p, const struct claimed_volume *cv)
 		p->last = t->node;
 }
 
+/* Replicas that leave an empty copy go where those of another service have gone. */
+static void follow_others(struct volume_plan *p, const struct claimed_volume *cv)
+{
+	for (size_t i = 0; i < claim_copies(cv); i++) {
+		const struct md_volume_copy *c = &cv->v->copies.v[i];
+		const struct md_node *n = claim_node(cv->tx, c->node.s);
+		if (strs_has(&c->services, cv->claim->service->spec.name) || !claim_used_by_another(cv, c))
+			continue;
+
+		if (claim_can_check(n) && sched_node_matches(&cv->claim->task->spec, n)) {
+			require(p, cv, c->node.s);
+			return;
+		}
+	}
+}
+
 /* ---- a claim ---- */
 
 static void add_required(struct volume_plan *p, const struct claimed_volume *cv)
@@ -295,6 +315,8 @@ static void add_use(struct volume_plan *p, const struct claimed_volume *cv, enum
 		break;
 	case MD_AFFINITY_PREFERRED:
 		avoid_old_copies(p, cv);
+		if (cv->together)
+			follow_others(p, cv);
 		prefer_last(p, cv);
 		prefer_copies(p, cv);
 		break;
@@ -340,9 +362,10 @@ void volume_plan_add(struct volume_plan *p, const struct store_tx *tx, const str
 {
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	md_task_volume_uses(c->service, c->task, &uses);
+	replicas_settle(tx, c->service, &uses);
 
 	LIST_EACH(&uses.use, const struct md_volume_use, use) {
-		const struct claimed_volume cv = { tx, c, use->name, volume_get(tx, use->name) };
+		const struct claimed_volume cv = { tx, c, use->name, volume_get(tx, use->name), use->together };
 		/* The scheduler knows which nodes have a plugin's volume. */
 		if (md_volume_plugin(cv.v, c->service->spec.name))
 			continue;
@@ -381,9 +404,10 @@ void volume_plan_add_folders(struct volume_plan *p, const struct store_tx *tx, c
 {
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	volume_add_task_folders(tx, c->service, c->task, &uses);
+	replicas_settle(tx, c->service, &uses);
 
 	LIST_EACH(&uses.use, const struct md_volume_use, use) {
-		const struct claimed_volume cv = { tx, c, use->name, volume_get(tx, use->name) };
+		const struct claimed_volume cv = { tx, c, use->name, volume_get(tx, use->name), use->together };
 		const char *home = claim_home(&cv);
 
 		/* A folder has no standby, and a move may have gone without it. So it stays behind when a volume goes. */

@@ -23,6 +23,7 @@ struct volume_plan {
 	struct str_list left_behind; /* The task starts without the folders of these paths. */
 	bool takeover;               /* The node has the standbys of copies that are lost. */
 	bool bound;                  /* The task's service, or one of its pod, is bound to a copy on the node. */
+	const char *replicas_of;     /* This service is bound because its replicas write one volume. It is borrowed. */
 	/* The volumes with a copy that binds no task because a report says empty, and whose nodes have to look again. */
 	struct str_list unchecked;
 	struct str_list unchecked_on; /* These are the nodes that have to look again. */

@@ -3,6 +3,7 @@
 
 #include "base/core/mem.h"
 #include "base/spec/folders.h"
+#include "control/features/volumes/copies/replicas.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
 #include "control/model/labels/stateful.h"
@@ -174,11 +175,11 @@ bool volume_is_bound(const struct store *s, const struct md_volume_copy *c)
 	return volume_bound_services(s, c) || service_of_member(s, c);
 }
 
-static bool is_tied(const struct md_service *svc, const struct md_volume *v)
+static bool is_tied(const struct store *s, const struct md_service *svc, const struct md_volume *v)
 {
 	static const struct md_node any;
 	if (!folder_is_name(v->name))
-		return md_service_bound(svc);
+		return md_service_bound(svc) || replicas_are_bound(s, svc, v->name);
 	return !md_labels_replaceable(&svc->spec.labels) && md_service_mount(svc, &any, v->name);
 }
 
@@ -186,7 +187,7 @@ const char *volume_tied_service(const struct store *s, const struct md_volume *v
 {
 	for (size_t i = 0; i < c->services.n; i++) {
 		const struct md_service *svc = store_by_name(s, STORE_SERVICE, c->services.v[i]);
-		if (svc && is_tied(svc, v))
+		if (svc && is_tied(s, svc, v))
 			return svc->spec.name;
 	}
 	return service_of_member(s, c);

@@ -127,7 +127,7 @@ static void note_task(struct reconcile *rec, const struct map *disks, struct sto
 			continue;
 
 		volume_add_folder(tx, use, node);
-		may_bind |= use->own || use->of_member;
+		may_bind |= use->own || use->of_member || use->together;
 	}
 
 	if (may_bind && t->slot && !has_rival(rec->svc, tasks, t))

@@ -4,6 +4,7 @@
 #include "base/core/mem.h"
 #include "base/text/path.h"
 #include "control/features/volumes/copies/advice.h"
+#include "control/features/volumes/copies/replicas.h"
 #include "control/manager/scheduler/scheduler.h"
 
 bool search_are_nested(const struct md_volume *a, const struct md_volume *b)
@@ -160,6 +161,23 @@ static void avoid_absent(struct folder_search *x, const char *path, const struct
 		strs_add_all(&x->avoid, &lacking);
 }
 
+/* Replicas spread over a folder that several nodes have, such as one of code. Returns false if fewer have it. */
+static bool add_each_copy(struct folder_search *x, const struct md_volume_use *use, const struct md_task *t)
+{
+	CLEAN_VEC struct VEC(const struct md_node *) nodes = { 0 };
+	STORE_EACH(store_tx_base(x->tx), STORE_NODE, struct md_node, n) {
+		const struct wire_path *answer = wire_path_at(map_get(x->disks, n->meta.id), use->path);
+		if (is_asked(n, t) && answer && !answer->absent)
+			vec_push(&nodes, n);
+	}
+	if (nodes.len < 2)
+		return false;
+
+	for (size_t i = 0; i < nodes.len; i++)
+		volume_add_folder(x->tx, use, nodes.data[i]);
+	return true;
+}
+
 static void search_folder(struct folder_search *x, const struct volume_claim *c, const struct md_volume_use *use)
 {
 	const struct claimed_volume cv = { x->tx, c, use->name, volume_get(x->tx, use->name) };
@@ -179,6 +197,9 @@ static void search_folder(struct folder_search *x, const struct volume_claim *c,
 	if (!find_best(x, v, c->task, &best))
 		return;
 
+	if (use->together && !(best && best->moved_from) && add_each_copy(x, use, c->task))
+		return;
+
 	const struct md_node *node = node_of_nested(x->tx, v, c->task);
 	if (best)
 		node = choose_holder(x, v, c->task, best, node);
@@ -190,6 +211,7 @@ void search_folders(struct folder_search *x, const struct volume_claim *c)
 {
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	volume_add_task_folders(x->tx, c->service, c->task, &uses);
+	replicas_settle(x->tx, c->service, &uses);
 	LIST_EACH(&uses.use, const struct md_volume_use, use)
 		search_folder(x, c, use);
 }

@@ -9,6 +9,7 @@
 #include "base/spec/folders.h"
 #include "base/text/path.h"
 #include "control/features/volumes/copies/generations.h"
+#include "control/features/volumes/copies/replicas.h"
 #include "control/manager/scheduler/scheduler.h"
 #include "control/model/volumes/plugins.h"
 #include "control/model/labels/pod.h"
@@ -77,6 +78,7 @@ bool move_binds(const struct store *s, const struct str_list *volumes, const str
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	md_task_volume_uses(own, t, &uses);
 	md_task_add_bind_uses(own, t, &uses);
+	replicas_settle_stored(s, own, &uses);
 	if (binds_any(&uses, volumes))
 		return true;
 	if (!md_pod_name(&t->service_labels))
@@ -89,6 +91,7 @@ bool move_binds(const struct store *s, const struct str_list *volumes, const str
 		CLEAN_VOLUME_USES struct md_volume_uses mate_uses = { 0 };
 		md_volume_uses(mate, t->slot, &mate_uses);
 		md_add_bind_uses(mate, t->slot, &mate_uses);
+		replicas_settle_stored(s, mate, &mate_uses);
 		if (binds_any(&mate_uses, volumes) && has_slot(mate, t->slot))
 			return true;
 	}
@@ -138,6 +141,7 @@ static void add_slot(struct move_group *g, const struct store_tx *tx, const stru
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	md_volume_uses(s, slot, &uses);
 	md_add_bind_uses(s, slot, &uses);
+	replicas_settle(tx, s, &uses);
 	add_volumes(g, tx, s, slot, &uses);
 	if (!md_pod_name(&s->spec.labels))
 		return;
@@ -204,6 +208,7 @@ static void add_users(struct move_group *g, const struct store_tx *tx, const cha
 		CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 		md_task_volume_uses(s, t, &uses);
 		md_task_add_bind_uses(s, t, &uses);
+		replicas_settle(tx, s, &uses);
 		add_volumes(g, tx, s, t->slot, &uses);
 	}
 

@@ -107,6 +107,8 @@ static void replicas_stay_on_the_nodes_with_a_copy(void **)
 	ran("a", 1, "running", "rows");
 	ran("c", 2, "running", "rows");
 	assert_joined(planned("Spec." SPEC_CONSTRAINTS), "", "node.hostname!=b");
+	assert_int_equal(ji(planned("First"), SPEC_MAX_REPLICAS), 2);
+	assert_null(planned("Spec." SPEC_MAX_REPLICAS));
 }
 
 static void only_binds_with_data_pin(void **)

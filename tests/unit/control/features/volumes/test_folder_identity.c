@@ -223,6 +223,37 @@ static void equal_checkouts_hold_up_no_task(void **)
 	world_close(&w);
 }
 
+static void replicas_are_bound_only_by_a_folder_that_was_written(void **)
+{
+	for (int written = 0; written <= 1; written++) {
+		struct world w;
+		db_on_n1(&w, written);
+		set_scale(&w, "db", 3);
+		run(&w);
+		assert_int_equal(on_node(&w, "n1"), written ? 3 : 1);
+
+		node_is(&w, "n1", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+		assert_running(&w, "db", NULL, written ? 0 : 3);
+		world_close(&w);
+	}
+}
+
+static void replicas_share_a_new_folder_and_spread_over_checkouts(void **)
+{
+	for (int checkouts = 0; checkouts <= 1; checkouts++) {
+		struct world w;
+		struct wire_path look = { .path = (char *)"/p/data", .has_files = checkouts, .absent = !checkouts };
+		cluster(&w);
+		world_add_service(&w, "db", 3, saved);
+		for (char name[] = "n0"; name[1] < '3'; name[1]++)
+			say(&w, name, &(struct wire_volumes){ .paths = { &look, 1 } });
+
+		assert_running(&w, "db", NULL, 3);
+		assert_int_equal(on_node(&w, where(&w, "db")), checkouts ? 1 : 3);
+		world_close(&w);
+	}
+}
+
 static void only_a_deleted_folder_of_a_removed_service_starts_afresh(void **)
 {
 	struct world w;
@@ -312,6 +343,8 @@ int main(void)
 		cmocka_unit_test(no_files_are_chosen_while_a_task_runs_on_others),
 		cmocka_unit_test(the_owner_chooses_among_different_files),
 		cmocka_unit_test(equal_checkouts_hold_up_no_task),
+		cmocka_unit_test(replicas_are_bound_only_by_a_folder_that_was_written),
+		cmocka_unit_test(replicas_share_a_new_folder_and_spread_over_checkouts),
 		cmocka_unit_test(only_a_deleted_folder_of_a_removed_service_starts_afresh),
 		cmocka_unit_test(an_update_to_another_path_is_warned_of),
 		cmocka_unit_test(a_task_waits_for_an_external_volume_that_no_node_has),

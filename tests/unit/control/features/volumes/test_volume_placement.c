@@ -45,6 +45,42 @@ static void rows_on_n2(struct md_service_spec *s)
 	only_n2(s);
 }
 
+static void rows_spread(struct md_service_spec *s)
+{
+	rows_start_first(s);
+	s->task.placement = sch_new(&md_placement_schema);
+	s->task.placement->max_replicas = 2;
+}
+
+static void label_spread(struct md_service_spec *s)
+{
+	smap_set(&s->labels, "mesh.strategy", "spread");
+}
+
+static void unspread(struct md_service_spec *s)
+{
+	s->task.placement->max_replicas = 0;
+}
+
+static void rows_read_only(struct md_service_spec *s)
+{
+	rows(s);
+	s->task.container->mounts.v[0].read_only = true;
+}
+
+static void rows_as_cache(struct md_service_spec *s)
+{
+	rows(s);
+	str_set(&s->task.container->mounts.v[0].target, "/var/cache/app");
+}
+
+static void rows_with_host_port(struct md_service_spec *s)
+{
+	rows(s);
+	s->endpoint = s->endpoint ?: XNEW(struct md_endpoint_spec);
+	*LIST_ADD(&s->endpoint->ports) = (struct md_port){ .target = 80, .published = 80, .mode = MD_PUBLISH_HOST };
+}
+
 static void in_pod(struct md_service_spec *s)
 {
 	smap_set(&s->labels, "mesh.pod", "p");
@@ -54,6 +90,24 @@ static void rows_in_pod(struct md_service_spec *s)
 {
 	rows(s);
 	in_pod(s);
+}
+
+static void rows_beside_slots(struct md_service_spec *s)
+{
+	rows(s);
+	by_slot(s);
+}
+
+static void members_in_pod(struct md_service_spec *s)
+{
+	rows_in_pod(s);
+	smap_set(&s->labels, "mesh.stateful", "true");
+}
+
+static void two_volumes_spread(struct md_service_spec *s)
+{
+	rows_spread(s);
+	mount_named(s, "wal");
 }
 
 static void rows_job(struct md_service_spec *s)
@@ -275,11 +329,185 @@ static void slots_keep_their_volumes(void **)
 	world_close(&w);
 }
 
+static void assert_all_on(const struct world *w, const char *service, uint64_t replicas, const char *node)
+{
+	for (uint64_t slot = 1; slot <= replicas; slot++)
+		assert_string_equal(where(w, service, slot), node);
+}
+
+static void replicas_stay_with_the_volume_that_they_write(void **)
+{
+	struct world w;
+	cluster(&w);
+	world_add_service(&w, "db", 3, rows);
+	world_add_service(&w, "worker", 2, rows);
+	world_run(&w);
+	assert_all_on(&w, "db", 3, "n0");
+	assert_all_on(&w, "worker", 2, "n0");
+
+	report(&w, "n0", "rows", MB, 1);
+	world_update(&w, "db", image2);
+	world_run_for(&w, 60 * NS_PER_SEC);
+	assert_running(&w, "db", "bb:2", 3);
+	scale(&w, "db", 0);
+	scale(&w, "db", 4);
+	assert_all_on(&w, "db", 4, "n0");
+
+	node_is(&w, "n0", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+	assert_running(&w, "db", NULL, 0);
+	assert_says(where(&w, "db", 2), "waits for volume rows on n0, which is down");
+	assert_int_equal(choose(&w, "rows", NULL), 0);
+	assert_running(&w, "db", NULL, 4);
+	assert_all_on(&w, "db", 4, where(&w, "worker", 1));
+	world_close(&w);
+}
+
+static void a_second_replica_joins_the_first(void **)
+{
+	struct world w;
+	cluster(&w);
+	db_on_n0(&w, rows);
+	report(&w, "n0", "rows", MB, 1);
+	report(&w, "n1", "rows", MB, 2);
+	scale(&w, "db", 3);
+	assert_all_on(&w, "db", 3, "n0");
+
+	node_is(&w, "n0", MD_NODE_READY, MD_AVAIL_PAUSE);
+	scale(&w, "db", 4);
+	assert_says(where(&w, "db", 4), "--label-add mesh.strategy=spread db");
+	world_update(&w, "db", label_spread);
+	world_run(&w);
+	assert_running(&w, "db", NULL, 4);
+	assert_int_equal(on_node(&w, "n1"), 1);
+	world_close(&w);
+}
+
+static void replicas_leave_an_empty_volume_together(void **)
+{
+	struct world w;
+	cluster(&w);
+	world_add_service(&w, "db", 3, rows);
+	world_add_service(&w, "worker", 2, rows);
+	world_run(&w);
+	report(&w, "n0", "rows", 0, 0);
+	node_is(&w, "n0", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+	assert_running(&w, "db", NULL, 3);
+	assert_running(&w, "worker", NULL, 2);
+	assert_all_on(&w, "db", 3, where(&w, "worker", 1));
+	assert_all_on(&w, "worker", 2, where(&w, "db", 1));
+	world_close(&w);
+}
+
+static void a_spec_may_spread_its_replicas(void **)
+{
+	void (*const specs[])(struct md_service_spec *) = {
+		rows_spread, rows_read_only, rows_as_cache, rows_beside_slots, rows_with_host_port, disposable, on_nfs
+	};
+	for (size_t i = 0; i < ARRAY_SIZE(specs); i++) {
+		struct world w;
+		cluster(&w);
+		world_add_service(&w, "db", 3, specs[i]);
+		world_run(&w);
+		assert_running(&w, "db", NULL, 3);
+		assert_int_equal(on_node(&w, "n0"), 1);
+		world_close(&w);
+	}
+}
+
+/* Two replicas run on n0 and n1, as an earlier version has placed them. */
+static void db_on_two_nodes(struct world *w, int64_t size_on_n0, int64_t size_on_n1)
+{
+	cluster(w);
+	world_add_service(w, "db", 2, rows_spread);
+	world_run(w);
+	report(w, "n0", "rows", size_on_n0, 1);
+	report(w, "n1", "rows", size_on_n1, 1);
+
+	WORLD_EDIT(w, STORE_SERVICE, world_service(w, "db")->meta.id, struct md_service, s, unspread(&s->spec));
+	world_new_leader(w);
+	world_run_for(w, 60 * NS_PER_SEC);
+	assert_null(task_of(w, "db", 2));
+}
+
+static void replicas_on_several_nodes_keep_them(void **)
+{
+	for (int64_t size = 0; size <= MB; size += MB) {
+		struct world w;
+		db_on_two_nodes(&w, size, size);
+		world_update(&w, "db", image2);
+		world_run_for(&w, 60 * NS_PER_SEC);
+		assert_running(&w, "db", "bb:2", 2);
+		assert_int_equal(on_node(&w, "n0"), 1);
+		assert_int_equal(on_node(&w, "n1"), 1);
+
+		node_is(&w, "n1", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+		assert_running(&w, "db", NULL, 2);
+		world_close(&w);
+	}
+}
+
+static void replicas_with_two_volumes_on_two_nodes_keep_them(void **)
+{
+	struct world w;
+	cluster(&w);
+	world_add_service(&w, "db", 2, two_volumes_spread);
+	world_run(&w);
+	report(&w, "n0", "rows", MB, 1);
+	report(&w, "n1", "wal", MB, 1);
+	world_update(&w, "db", unspread);
+	world_update(&w, "db", image2);
+	world_run_for(&w, 60 * NS_PER_SEC);
+	assert_running(&w, "db", "bb:2", 2);
+	assert_int_equal(on_node(&w, "n1"), 1);
+	world_close(&w);
+}
+
+static void pods_gather_on_the_volume_of_a_later_service(void **)
+{
+	struct world w;
+	cluster(&w);
+	world_add_service(&w, "side", 3, in_pod);
+	world_run(&w);
+	world_add_service(&w, "db", 3, rows_in_pod);
+	world_run_for(&w, 60 * NS_PER_SEC);
+	assert_all_on(&w, "db", 3, where(&w, "db", 1));
+	assert_all_on(&w, "side", 3, where(&w, "db", 1));
+	assert_running(&w, "db", NULL, 3);
+	world_close(&w);
+}
+
+static void replicas_spread_with_the_members_of_their_pod(void **)
+{
+	for (int members_first = 0; members_first <= 1; members_first++) {
+		struct world w;
+		cluster(&w);
+		world_add_service(&w, "one", 2, members_first ? members_in_pod : rows_in_pod);
+		world_run(&w);
+		world_add_service(&w, "two", 2, members_first ? rows_in_pod : members_in_pod);
+		world_run_for(&w, 60 * NS_PER_SEC);
+		assert_string_equal(where(&w, "two", 2), where(&w, "one", 2));
+		assert_string_not_equal(where(&w, "two", 1), where(&w, "two", 2));
+		assert_running(&w, "two", NULL, 2);
+		world_close(&w);
+	}
+}
+
+static void the_successor_of_a_replica_without_data_goes_to_the_data(void **)
+{
+	struct world w;
+	db_on_two_nodes(&w, 0, MB);
+	world_update(&w, "db", image2);
+	world_run_for(&w, 60 * NS_PER_SEC);
+	assert_running(&w, "db", "bb:2", 2);
+	assert_all_on(&w, "db", 2, "n1");
+	world_close(&w);
+}
+
 static void replicas_prefer_their_copies(void **)
 {
 	struct world w;
 	cluster(&w);
-	world_add_service(&w, "db", 2, rows_start_first);
+	world_add_service(&w, "db", 2, rows_spread);
 	world_run(&w);
 	report(&w, "n0", "rows", MB, 1);
 	report(&w, "n1", "rows", MB, 1);
@@ -303,7 +531,7 @@ static void scaling_down_keeps_the_first_copy(void **)
 {
 	struct world w;
 	cluster(&w);
-	db_on_n0(&w, rows);
+	db_on_n0(&w, rows_spread);
 	scale(&w, "db", 3);
 	world_status(&w, wanted(&w, "db", 1)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
 	world_run(&w);
@@ -317,7 +545,7 @@ static void a_single_replica_goes_back_to_its_copy(void **)
 {
 	struct world w;
 	cluster(&w);
-	db_on_n0(&w, rows);
+	db_on_n0(&w, rows_spread);
 	scale(&w, "db", 2);
 	node_is(&w, "n0", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
 	assert_running(&w, "db", NULL, 2);
@@ -470,7 +698,7 @@ static void scaling_down_binds_the_replica_that_stays(void **)
 {
 	struct world w;
 	cluster(&w);
-	world_add_service(&w, "db", 3, rows);
+	world_add_service(&w, "db", 3, rows_spread);
 	world_run(&w);
 	node_is(&w, where(&w, "db", 1), MD_NODE_DISCONNECTED, MD_AVAIL_ACTIVE);
 	scale(&w, "db", 1);
@@ -576,6 +804,15 @@ int main(void)
 		cmocka_unit_test(one_writer_whatever_the_order),
 		cmocka_unit_test(disposable_and_remote_volumes_bind_nobody),
 		cmocka_unit_test(slots_keep_their_volumes),
+		cmocka_unit_test(replicas_stay_with_the_volume_that_they_write),
+		cmocka_unit_test(a_second_replica_joins_the_first),
+		cmocka_unit_test(replicas_leave_an_empty_volume_together),
+		cmocka_unit_test(a_spec_may_spread_its_replicas),
+		cmocka_unit_test(replicas_on_several_nodes_keep_them),
+		cmocka_unit_test(replicas_with_two_volumes_on_two_nodes_keep_them),
+		cmocka_unit_test(replicas_spread_with_the_members_of_their_pod),
+		cmocka_unit_test(pods_gather_on_the_volume_of_a_later_service),
+		cmocka_unit_test(the_successor_of_a_replica_without_data_goes_to_the_data),
 		cmocka_unit_test(replicas_prefer_their_copies),
 		cmocka_unit_test(scaling_down_keeps_the_first_copy),
 		cmocka_unit_test(a_pod_stays_with_a_members_volume),

@@ -15,7 +15,7 @@ static const struct row {
 	const char *what;
 	bool own;
 	const char *source, *target, *type, *hostname, *alias, *label, *anonymous;
-	bool read_only, one_node, one_replica, global, in_mate, split, scaled_down;
+	bool read_only, one_node, one_replica, global, in_mate, split, scaled_down, spread;
 } rows[] = {
 	{ "nothing", false },
 	{ "a volume by slot", true, BY_SLOT, .one_node = true },
@@ -28,9 +28,10 @@ static const struct row {
 	{ "logs on each node", false, "logs", .target = "/var/log/db" },
 	{ "an alias by slot", true, .alias = "db-{{.task.slot}}" },
 	{ "an alias of the service", false, .alias = "the-{{.Service.Name}}" },
-	{ "a copy on each node", true, "rows" },
+	{ "a copy on each node", true, "rows", .spread = true },
+	{ "one volume for all replicas", false, "rows" },
 	{ "a copy on each node, global", true, "rows", .global = true },
-	{ "a copy on each node, scaled to one", true, "rows", .scaled_down = true },
+	{ "a copy on each node, scaled to one", true, "rows", .scaled_down = true, .spread = true },
 	{ "one volume on one node", false, "{{.Service.Name}}", .one_node = true },
 	{ "one volume on a server", false, "rows", .type = "nfs" },
 	{ "one volume that is called shared", false, "rows", .label = MD_VOLUMES_SHARED },
@@ -79,6 +80,10 @@ static void as_row(struct md_service_spec *s)
 		smap_set(&s->labels, MD_LABEL_VOLUMES, row->label);
 	if (row->split)
 		smap_set(&s->labels, MD_LABEL_SPLIT, "db=1,next=1");
+	if (row->spread) {
+		s->task.placement = sch_new(&md_placement_schema);
+		s->task.placement->max_replicas = 1;
+	}
 	if (row->global)
 		s->mode.global = XNEW(typeof(*s->mode.global));
 	if (row->in_mate)
