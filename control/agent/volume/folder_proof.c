@@ -9,6 +9,7 @@
 #include <sys/statvfs.h>
 
 #include "base/core/mem.h"
+#include "base/os/clock.h"
 #include "base/os/fs.h"
 #include "base/text/path.h"
 #include "control/agent/volume/folder.h"
@@ -16,6 +17,7 @@
 #include "control/blocking/fstab.h"
 
 #define SAMPLE_AMONG 2000   /* The sample is chosen among so many entries. */
+#define NEWEST_AMONG 20000  /* The newest file is sought among so many entries. */
 #define SAMPLE_NAME_MAX 255 /* A description must fit into its block on a full disk. */
 #define DISKS_MAX 4
 
@@ -31,7 +33,9 @@ SCHEMA(SF(1, BOOL, "file", file, 0),
        SF(9, STR, "sample", sample, 0),
        SF(10, I64, "sample_size", sample_size, 0),
        SF(11, I64, "sample_modified_s", sample_modified_s, 0),
-       SF(12, STRS, "disks", disks, 0));
+       SF(12, STRS, "disks", disks, 0),
+       SF(21, STR, "newest", newest, 0),
+       SF(22, I64, "newest_modified_s", newest_modified_s, 0));
 #undef T
 
 /* A file system reuses the number of an inode, but then gives it another time of birth. */
@@ -108,6 +112,70 @@ static void drop_sample(struct folder_proof *p)
 	p->sample_size = p->sample_modified_s = 0;
 }
 
+/* ---- the age ---- */
+
+struct newest_search {
+	struct folder_proof *proof;
+	int64_t now_s;
+};
+
+/* A file with a time in the future would hide all later writes. */
+static bool offer_newest(void *arg, const char *name, const struct stat *st)
+{
+	const struct newest_search *s = arg;
+	struct folder_proof *p = s->proof;
+	if (st->st_mtim.tv_sec > s->now_s || strlen(name) > SAMPLE_NAME_MAX)
+		return true;
+	if (p->newest && st->st_mtim.tv_sec <= p->newest_modified_s)
+		return true;
+
+	str_set(&p->newest, name);
+	p->newest_modified_s = st->st_mtim.tv_sec;
+	return true;
+}
+
+static void drop_newest(struct folder_proof *p)
+{
+	free(TAKE(p->newest));
+	p->newest_modified_s = 0;
+}
+
+/* The time may fall, because a task may delete its newest file, and a power cut may undo writes. */
+static void note_newest(struct folder_proof *p, const char *path)
+{
+	struct newest_search search = { p, clock_wall_ns() / NS_PER_SEC + 1 };
+	drop_newest(p);
+	(void)folder_walk(path, NEWEST_AMONG, offer_newest, &search); /* A part still shows most writes. */
+}
+
+struct age_search {
+	int64_t since_s;
+	bool found;
+};
+
+static bool seek_later_file(void *arg, const char *, const struct stat *st)
+{
+	struct age_search *s = arg;
+	s->found = st->st_mtim.tv_sec >= s->since_s;
+	return !s->found;
+}
+
+static bool is_older(const struct folder_proof *p, const char *path)
+{
+	if (!p->newest)
+		return false;
+
+	CLEAN_FREE char *file = xasprintf("%s/%s", path, p->newest);
+	struct stat st;
+	if (!lstat(file, &st))
+		return st.st_mtim.tv_sec < p->newest_modified_s;
+
+	/* A task may have renamed or deleted that file since the node has seen it. */
+	struct age_search search = { p->newest_modified_s };
+	(void)folder_walk(path, NEWEST_AMONG, seek_later_file, &search); /* What was not seen proves nothing. */
+	return !search.found;
+}
+
 /* ---- disks inside the folder ---- */
 
 /* The owner has given a disk up if its mount point is gone, or has files of its own. */
@@ -150,7 +218,9 @@ bool folder_proof_is_at(const struct folder_proof *p, const char *path)
 
 bool folder_proof_matches(const struct folder_proof *p, const char *path)
 {
-	return folder_proof_is_at(p, path) || (p->inode && !folder_is_shared(path) && has_sample(p, path));
+	if (folder_proof_is_at(p, path))
+		return true;
+	return p->inode && !folder_is_shared(path) && has_sample(p, path) && !is_older(p, path);
 }
 
 bool folder_proof_missing(const struct folder_proof *p, const char *path)
@@ -190,7 +260,11 @@ void folder_proof_update(struct folder_proof *p, const char *path, int64_t since
 	p->had_files = p->had_files || folder_has_files(path);
 	if (p->written)
 		note_disks(p, path);
-	if (!p->written || p->file || has_sample(p, path))
+	if (!p->written || p->file)
+		return;
+
+	note_newest(p, path);
+	if (has_sample(p, path))
 		return;
 
 	drop_sample(p);
@@ -202,6 +276,7 @@ void folder_proof_update(struct folder_proof *p, const char *path, int64_t since
 void folder_proof_reset(struct folder_proof *p)
 {
 	drop_sample(p);
+	drop_newest(p);
 	strs_clear(&p->disks);
 	p->inode = p->file_system = 0;
 	p->born_at = 0;

@@ -22,13 +22,16 @@ struct folder_proof {
 	/* One file that a task has written. A copy that keeps times has it too, and a checkout does not. */
 	char *sample;
 	int64_t sample_size, sample_modified_s;
+	/* The file that was modified last when the node looked. A copy that is behind it is not the folder's data. */
+	char *newest;
+	int64_t newest_modified_s;
 	struct str_list disks; /* Disks with files were mounted at these paths below the folder. */
 };
 extern const struct schema folder_proof_schema;
 
 /* Does the path lead to the folder's own directory? */
 bool folder_proof_is_at(const struct folder_proof *p, const char *path);
-/* Is the folder's data at this path, in the same directory or in a copy of it? */
+/* Is the folder's data at this path, in the same directory or in a copy that is no older? */
 bool folder_proof_matches(const struct folder_proof *p, const char *path);
 /* Has the folder had data that is not at its path now? */
 bool folder_proof_missing(const struct folder_proof *p, const char *path);

@@ -59,6 +59,47 @@ static void a_copy_that_keeps_times_is_the_same_data(void **)
 	assert_false(folder_proof_missing(&proof, data));
 }
 
+#define DATABASE                                                                                                       \
+	"mkdir data && echo 15 >data/version && touch -d @1000 data/version && echo 1 >data/rows && touch -d @2000 "   \
+	"data/rows"
+
+static void an_older_copy_is_not_the_data(void **)
+{
+	prove(DATABASE " && cp -a data other", true);
+	assert_true(folder_proof_matches(&proof, other));
+	prove("echo 2 >>data/rows && touch -d @3000 data/rows", true);
+	assert_false(folder_proof_matches(&proof, other));
+
+	in_dir("mv data disk && mv other data && echo stray >data/log");
+	assert_true(folder_proof_missing(&proof, data));
+	in_dir("cp -a disk/rows data/rows");
+	assert_false(folder_proof_missing(&proof, data));
+}
+
+static void a_copy_without_the_newest_file_needs_a_later_one(void **)
+{
+	prove(DATABASE " && cp -a data other && echo 7 >data/pid && touch -d @3000 data/pid", true);
+	assert_false(folder_proof_matches(&proof, other));
+	in_dir("touch -d @4000 other/rows");
+	assert_true(folder_proof_matches(&proof, other));
+
+	prove("touch -d @2000 other/rows && rm data/pid", true);
+	assert_true(folder_proof_matches(&proof, other));
+}
+
+static void a_file_from_the_future_hides_no_write(void **)
+{
+	prove(DATABASE " && touch -d tomorrow data/lock && cp -a data other && touch -d @3000 data/rows", true);
+	assert_false(folder_proof_matches(&proof, other));
+}
+
+static void the_own_directory_may_lose_writes_in_a_power_cut(void **)
+{
+	prove(DATABASE, true);
+	in_dir("touch -d @1500 data/rows");
+	assert_false(folder_proof_missing(&proof, data));
+}
+
 static void a_new_directory_with_the_same_inode_is_another_one(void **)
 {
 	prove("mkdir data && echo 1 >data/rows", true);
@@ -140,6 +181,10 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		IN_DIR(a_renamed_folder_is_missing_and_is_found),
 		IN_DIR(a_copy_that_keeps_times_is_the_same_data),
+		IN_DIR(an_older_copy_is_not_the_data),
+		IN_DIR(a_copy_without_the_newest_file_needs_a_later_one),
+		IN_DIR(a_file_from_the_future_hides_no_write),
+		IN_DIR(the_own_directory_may_lose_writes_in_a_power_cut),
 		IN_DIR(a_new_directory_with_the_same_inode_is_another_one),
 		IN_DIR(a_task_may_empty_its_folder),
 		IN_DIR(the_owner_may_replace_what_no_task_has_written),
