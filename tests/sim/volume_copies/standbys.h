@@ -183,6 +183,43 @@ static void a_stale_standby_does_not_take_over(void **)
 	assert_no_failover(&x, "older than the silence");
 }
 
+static void set_clock_back(struct moves *x, int seconds)
+{
+	x->w.now -= seconds * NS_PER_SEC;
+	for (int k = 0; k < NODES; k++)
+		x->nodes[k].presence.heard_at = x->w.now;
+}
+
+static void a_standby_of_unknown_age_does_not_take_over(void **)
+{
+	struct moves x;
+	with_standby(&x, "auto");
+	x.error = "no space left";
+	run_s(&x, 30);
+	set_clock_back(&x, 25);
+	lose_machine(&x, 0);
+	assert_no_failover(&x, "the leader's clock was set back");
+
+	/* The clock of the next leader is behind, and has caught up before the machine is lost. */
+	with_standby(&x, "auto");
+	x.error = "no space left";
+	run_s(&x, 30);
+	set_clock_back(&x, 45);
+	new_leader(&x);
+	run_s(&x, 20);
+	lose_machine(&x, 0);
+	assert_no_failover(&x, "the leader's clock was set back");
+
+	/* The next pass has a known age again. */
+	int standby = with_standby(&x, "auto");
+	set_clock_back(&x, 8);
+	run_s(&x, 20);
+	lose_machine(&x, 0);
+	run_s(&x, 30);
+	assert_that(&x, runs_on(&x, "db", 1) == standby);
+	moves_close(&x);
+}
+
 static void the_lost_copy_goes_on_if_no_task_has_run_on_the_standby(void **)
 {
 	struct moves x;

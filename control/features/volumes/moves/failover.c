@@ -1,15 +1,47 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/moves/failover.h"
 
+#include <stdckdint.h>
+
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/moves/fences.h"
 #include "control/manager/store/notices.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/volumes/standby.h"
 
+#define CLOCK_SLACK_NS (5 * NS_PER_SEC) /* The clocks of two leaders may differ by this much. */
+
 static struct md_volume_copy *edit_copy(struct store_tx *tx, const char *name, const char *node)
 {
 	return volume_copy_edit(volume_edit(tx, name), node);
+}
+
+/* ---- the clock ---- */
+
+void failover_doubt_ages(struct mover *mv, int64_t last_step)
+{
+	STORE_EACH(mv->s, STORE_VOLUME, struct md_volume, stored) {
+		bool set_back = MAX(last_step, stored->meta.updated_at) > mv->now + CLOCK_SLACK_NS;
+		if (!set_back)
+			continue;
+
+		LIST_EACH(&stored->copies, const struct md_volume_copy, was) {
+			const struct md_volume_copy *c =
+				md_volume_copy_on(volume_get(mv->tx, stored->name), was->node.s);
+			if (c && c->role == COPY_STANDBY && c->seen_at != FAILOVER_AGE_UNKNOWN)
+				edit_copy(mv->tx, stored->name, c->node.s)->seen_at = FAILOVER_AGE_UNKNOWN;
+		}
+	}
+}
+
+/* The leader notices a clock that is set back only by its steps. So one is due when the standby has become too old. */
+static int64_t stale_at(const struct mover *mv, const struct standby_set *set)
+{
+	const struct md_volume_copy *c = md_volume_standby(volume_get(mv->tx, set->group.volumes.v[0]));
+	int64_t at;
+	if (!set->failover || !c || ckd_add(&at, c->seen_at, set->max_age_ns) || at <= mv->now)
+		return INT64_MAX;
+	return at;
 }
 
 /* ---- the conditions ---- */
@@ -48,7 +80,7 @@ static int check_gone(const struct mover *mv, const struct md_node *n, int64_t *
 	if (!may_reboot || mv->now >= back_by)
 		return 0;
 
-	*due = back_by;
+	*due = MIN(*due, back_by);
 	return mesh_fail(err, MESH_E_CONFLICT, "%s %s, and gets five minutes to come back", md_node_name(n),
 	                 n->description.leaving ? "has shut down in order"
 	                                        : "has not been heard since the managers booted");
@@ -57,6 +89,11 @@ static int check_gone(const struct mover *mv, const struct md_node *n, int64_t *
 /* The source's clock may be ahead, but no pass is later than the leader's news of it. */
 static int check_fresh(const struct md_volume_copy *c, int64_t silent_since, int64_t max_age_ns, struct mesh_err *err)
 {
+	if (c->seen_at == FAILOVER_AGE_UNKNOWN)
+		return mesh_fail(
+			err, MESH_E_CONFLICT,
+			"the leader's clock was set back, so its files may be older than " MD_LABEL_COPIES_MAX_AGE);
+
 	char age_text[CLOCK_TEXT_MAX], max_text[CLOCK_TEXT_MAX];
 	int64_t taken_at = c->seen_at ? MIN(c->taken_at, c->seen_at) : c->taken_at;
 	int64_t age = silent_since - taken_at;
@@ -281,7 +318,7 @@ int64_t failover_decide(struct mover *mv, const struct standby_set *set, bool lo
 {
 	const struct str_list *names = &set->group.volumes;
 	struct mesh_err err = { 0 };
-	int64_t due = INT64_MAX;
+	int64_t due = stale_at(mv, set);
 
 	size_t allowed = 0;
 	for (size_t i = 0; i < names->n; i++) {

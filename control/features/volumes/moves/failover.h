@@ -17,6 +17,11 @@
 #include "control/features/volumes/moves/mover.h"
 #include "control/features/volumes/moves/set.h"
 
+/* A standby has this as seen_at until its next pass. Every version takes it for too old. */
+#define FAILOVER_AGE_UNKNOWN (-1)
+
+/* Forgets the ages of standbys if the clock is behind the leader's last step, or behind a volume's last change. */
+void failover_doubt_ages(struct mover *mv, int64_t last_step);
 /* Returns MESH_E_CONFLICT if the set would not fail over, whatever happened to its node. */
 [[nodiscard]] int failover_check_setup(const struct store_tx *tx, const struct standby_set *set, struct mesh_err *err);
 /* Takes the takeovers that have begun through their states. The caller has called fences_judge. */

@@ -488,11 +488,14 @@ static void names_free(struct str_list *names)
 void standbys_step(struct standbys *b, struct mover *mv)
 {
 	struct step step = { .standbys = b, .mv = mv, .tx = mv->tx };
-	if (b->due > mv->now && b->verdicts == mv->orch->verdicts)
+	int64_t last_step = b->last_step;
+	b->last_step = mv->now;
+	if (b->due > mv->now && b->verdicts == mv->orch->verdicts && last_step <= mv->now)
 		return;
 	b->due = INT64_MAX;
 	b->verdicts = mv->orch->verdicts;
 
+	failover_doubt_ages(mv, last_step);
 	fences_judge(mv);
 	failover_follow(mv);
 	if (store_count(mv->s, STORE_VOLUME)) {
