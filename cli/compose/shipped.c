@@ -195,13 +195,14 @@ static int check_copies(const struct shipping *s, struct mesh_err *err)
 	const char *file = c->written(c->deployed_arg, plan_deployed(s->p, s->name), target);
 	if (!file)
 		return 0;
-	return cv_fail(s->mount, err,
-	               "services.%.60s: a task has written %.100s, and this deploy would delete its copy of the "
-	               "folder. Save that first: "
-	               "meshctl cp %.*s:%.80s DIRECTORY. Then scale the service to 0, and deploy again. If such files "
-	               "may go, add "
-	               "mesh.volumes: disposable under deploy.labels",
-	               s->name, file, (int)strcspn(file, ":"), file, target);
+	return cv_fail(
+		s->mount, err,
+		"services.%.60s: a task has written %.100s, and this deploy would delete its copy of the "
+		"folder. Save that first: "
+		"meshctl cp %.*s:%.80s DIRECTORY && meshctl service scale %s_%s=0. Then deploy again. If such files "
+		"may go, add "
+		"mesh.volumes: disposable under deploy.labels",
+		s->name, file, (int)strcspn(file, ":"), file, target, s->p->stack, s->name);
 }
 
 /* The key cannot be one of the file, where keys have no colon. */

@@ -88,7 +88,8 @@ def start(lab: Any, name: str, line: str) -> None:
 def obey(lab: Any, name: str, cause: str, chosen: str = "", /, **words: str) -> None:
     """Runs the advised commands that contain chosen."""
     for command in advised(lab, name, cause, chosen):
-        run(lab, *filled(command, words))
+        for step in command.split(" && "):
+            run(lab, *filled(step, words))
 
 
 def self_signed(folder: Path, name: str, age_days: int = 0) -> tuple[Path, Path]:

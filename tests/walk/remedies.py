@@ -20,7 +20,11 @@ def run_command(w: World, command: str) -> None:
     where = re.search(r"# on (\S+)", command)
     node = w.site.named(where[1]) if where else None
     program, *args = shlex.split(command, comments=True)
-    if program == "meshctl":
+    if program == "meshctl" and "&&" in args:
+        first, _, rest = command.partition(" && ")
+        if w.user.type(*shlex.split(first)[1:], at=node).status == 0:
+            run_command(w, rest)
+    elif program == "meshctl":
         w.user.type(*args, at=node)
     elif node and program != "systemctl":
         w.user.note(command)

@@ -102,10 +102,10 @@ static size_t find_strays(const struct store *s, const struct md_volume *v, stru
 		CLEAN_FREE char *name = finding_quote(title);
 		finding_mend(f,
 		             "if this copy is the right one: meshctl service scale %s=0, meshctl volume use %s %s, and "
-		             "scale it up again. If not, save it and remove it with meshctl volume rm --node %s %s",
-		             service, name, node, node, name);
-		finding_command(f, "meshctl volume backup --node %s %s FILE", node, name);
-		finding_command(f, "meshctl volume rm --node %s %s", node, name);
+		             "scale it up again. If not, save it and remove it",
+		             service, name, node);
+		finding_command(f, "meshctl volume backup --node %s %s FILE && meshctl volume rm --node %s %s", node,
+		                name, node, name);
 		return 1;
 	}
 	return 0;
@@ -124,7 +124,7 @@ static size_t find_diverged(const struct store *s, const struct md_volume *v, st
 			finding_add(out, FINDING_WARNING, FOUND_VOLUME, c->hostname, NULL,
 		                    "its copy of volume %s is diverged: it may have writes that no task sees", title);
 		finding_mend(f,
-		             "save them with meshctl volume backup --node %s %s FILE, and remove the copy: "
+		             "save them and remove the copy: meshctl volume backup --node %s %s FILE && "
 		             "meshctl volume rm --node %s %s. To go back to it: scale its services to 0, and "
 		             "meshctl volume use %s %s",
 		             node, title, node, title, title, node);
@@ -297,13 +297,14 @@ static void of_cluster(const struct store *s, int64_t now, struct findings *out)
 static void tell_diverged(struct inquiry *q, const struct md_volume *v, const struct md_volume_copy *c)
 {
 	const char *host = why_quote(q, ref_of(q->s, c));
+	const char *name = why_quote(q, md_volume_title(v));
 	struct finding *f =
 		why_add(q, FINDING_WARNING, FOUND_VOLUME,
 	                "the copy of volume %s on %s is diverged: it may have writes that the service does not see",
 	                md_volume_title(v), c->hostname);
 	finding_mend(f, "save what you need of it, and remove it");
-	finding_command(f, "meshctl volume backup --node %s %s FILE", host, why_quote(q, md_volume_title(v)));
-	finding_command(f, "meshctl volume rm --node %s %s", host, why_quote(q, md_volume_title(v)));
+	finding_command(f, "meshctl volume backup --node %s %s FILE && meshctl volume rm --node %s %s", host, name,
+	                host, name);
 }
 
 static void tell_ahead(struct inquiry *q, const struct md_volume *v, const struct md_volume_copy *c)
@@ -460,14 +461,15 @@ static bool is_later_than_restored(const struct store *s, const struct md_volume
 
 static void tell_later(struct inquiry *q, const struct md_volume *v, const struct md_volume_copy *c)
 {
-	const char *title = md_volume_title(v);
+	const char *title = why_quote(q, md_volume_title(v));
+	const char *node = why_quote(q, ref_of(q->s, c));
 	struct finding *f = why_add(q, FINDING_WARNING, FOUND_VOLUME,
 	                            "%s has later files of volume %s than the backup from which it was restored",
-	                            c->hostname, title);
+	                            c->hostname, md_volume_title(v));
 	finding_mend(f,
-	             "to go on with them, scale the service to 0 and run meshctl volume use %s %s. Otherwise save what "
-	             "you need, and remove that copy",
-	             title, ref_of(q->s, c));
+	             "to go on with them, scale the service to 0 and run meshctl volume use %s %s. Otherwise save that "
+	             "copy and remove it: meshctl volume backup --node %s %s FILE && meshctl volume rm --node %s %s",
+	             title, node, node, title, node, title);
 }
 
 static void tell_parted(struct inquiry *q, const struct md_volume *v, const struct md_volume_copy *own)

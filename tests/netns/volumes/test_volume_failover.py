@@ -114,7 +114,8 @@ def test_a_machine_is_cut_off_while_its_daemon_is_dead(lab: Lab, tmp_path: Path)
 
     assert "its copy of volume fresh is diverged" in doctor(lab)
     assert 'mesh_volume_diverged{volume="fresh",node="n2"' in lab.raw(1, "GET", "/metrics")[1].decode()
-    advice = [line.split("meshctl ")[1].split() for line in lab.meshctl(1, "why", "fresh", rc=1).stdout.splitlines() if "meshctl volume" in line]
+    line, = [line for line in lab.meshctl(1, "why", "fresh", rc=1).stdout.splitlines() if "meshctl volume" in line]
+    advice = [step.split("meshctl ")[1].split() for step in line.split(" && ")]
     assert [words[1] for words in advice] == ["backup", "rm"]
     wait_for(lambda: not [c for c in lab.get(2, "/containers/json?all=1") if "fresh" in c["Names"][0] and c["State"] != "exited"], 20, "the old task to end")
     for words in advice:

@@ -161,7 +161,7 @@ static void a_copy_with_writes_is_not_replaced(void **)
 	s.is_docker = false;
 	s.written = "1f:/d/rows";
 	assert_int_not_equal(deploy(&s, db), 0);
-	assert_non_null(strstr(s.err.msg, "meshctl cp 1f:/d"));
+	assert_non_null(strstr(s.err.msg, "meshctl cp 1f:/d DIRECTORY && meshctl service scale "));
 
 	/* Without its last tracked file, the mount would become an empty folder. */
 	s.readme_is_gone = true;
