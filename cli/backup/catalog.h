@@ -13,7 +13,8 @@
  *                         part=NAME/FILE for each file of the backup, which may be that of an earlier one; left-out=PATH
  *                         for each bind mount that it lacks, and unsaved=SERVICE PATH for those that had files;
  *                         lists=stacks, with member=STACK VOLUME for each stack of a volume or path, and deployed=STACK for those
- *                         that had services; modified=FILE TIME of its newest file; written=VOLUME if a task has written the folder
+ *                         that had services; modified=FILE TIME of its newest file; written=VOLUME if a task has written the folder;
+ *                         mount=VOLUME SERVICE TARGET for each mount of a volume
  *
  *         A restored cluster has the id of the original, and adds writer= with another value than CATALOG_ORIGINAL.
  *         A state without part= has the files with its own name.

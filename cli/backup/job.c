@@ -738,6 +738,7 @@ static int save_state(struct run *r, struct mesh_err *err)
 	catalog_add_tag(&tags, "lists", "stacks");
 	add_tags(&tags, "deployed", &r->left.stacks);
 	add_members(r, &tags);
+	add_tags(&tags, "mount", &r->left.mounts);
 	strs_add_all(&tags, &r->facts);
 	add_tags(&tags, "left-out", &r->left.paths);
 	add_tags(&tags, "unsaved", &r->left.unsaved);

@@ -50,9 +50,13 @@ static int restore(struct restore *r, const struct catalog *all, const json_t *i
 	const char *from = r->recovers && !flag_given(r->c, "from") ? js(stored, "Backup") : flag_str(r->c, "from");
 
 	r->all = all;
+	if (is_in_cluster(info) && !r->recovers && restore_ask_mounts(r, err))
+		return err->code;
 	if (restore_choose_backup(r, all, js(info, "Swarm.Cluster.ID"), from, err))
 		return err->code;
 	restore_print_backup(r);
+	if (restore_check_renamed(r, err))
+		return err->code;
 	if (r->lacking.n && !*flag_str(r->c, "volume"))
 		r->omitted = true;
 
@@ -138,6 +142,7 @@ static int run_restore(struct cli *c, struct mesh_err *err)
 	vec_fini(&r.images);
 	strs_clear(&r.lacking);
 	json_decref(r.targets);
+	restore_free_renamed(&r);
 	return rc;
 }
 
@@ -145,8 +150,7 @@ static const struct flag flags[] = {
 	{ "abandon", 0, F_BOOL, NULL, NULL, "End an unfinished restore without the volumes that are not back" },
 	{ "advertise-addr", 0, F_STR, NULL, NULL, "Advertised address (format: \"<ip|interface>[:port]\")" },
 	{ "data-path-addr", 0, F_STR, NULL, NULL, "Address or interface to use for data path traffic" },
-	{ "drill", 0, F_BOOL, NULL, NULL,
-	  "Restore as an exercise: the copy starts nothing that reaches outside by itself" },
+	{ "drill", 0, F_BOOL, NULL, NULL, "Restore as an exercise: the tasks of the copy reach nothing outside it" },
 	ENV_FILE_FLAG,
 	{ "force", 'f', F_BOOL, NULL, NULL,
 	  "Replace the files of the stack or volume; for a whole cluster, only foreign or older ones" },

@@ -25,7 +25,9 @@ struct restore {
 	bool recovers;           /* The cluster was made by a restore that is unfinished. */
 	struct str_list lacking; /* The stack had these volumes, and no backup has them. */
 	const struct catalog *all;
-	size_t held; /* So many services wait for files that the backup does not have. */
+	json_t *services, *listed;          /* A running cluster has these services and volumes now. */
+	struct VEC(struct saved *) renamed; /* These stand in `volumes` for saved ones that have another name now. */
+	size_t held;                        /* So many services wait for files that the backup does not have. */
 };
 
 /* ---- restore_send.c ---- */
@@ -50,6 +52,19 @@ const char *restore_saved_at(const struct restore *r, const struct saved *s);
 bool restore_is_of_backup(const struct restore *r, const struct saved *s);
 /* The caller ends the line. */
 void restore_print_volume(const struct restore *r, const struct saved *s);
+
+/* ---- restore_renamed.c ---- */
+
+[[nodiscard]] int restore_ask_mounts(struct restore *r, struct mesh_err *err);
+/*
+ * Returns s, or a copy with the name and path that its service uses now, and its former title in the tag was=. That needs
+ * a folder that has moved, or the new name in --volume.
+ */
+const struct saved *restore_as_used_now(struct restore *r, const struct saved *state, const struct saved_list *contents,
+                                        const struct saved *s);
+/* Prints both choices and fails if the service of a chosen volume has another one in its place. */
+[[nodiscard]] int restore_check_renamed(const struct restore *r, struct mesh_err *err);
+void restore_free_renamed(struct restore *r);
 
 /* ---- restore_cluster.c ---- */
 

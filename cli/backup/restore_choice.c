@@ -11,8 +11,9 @@ static bool is_selected(const struct cli *c, const struct saved *s)
 {
 	const char *volume = flag_str(c, "volume");
 	CLEAN_FREE char *name = folder_name_or_word(volume);
+	CLEAN_FREE char *former = folder_name_or_word(saved_tag(s, "was"));
 
-	return *saved_tag(s, "volume") && (!*volume || streq(saved_tag(s, "volume"), name));
+	return *saved_tag(s, "volume") && (!*volume || streq(saved_tag(s, "volume"), name) || streq(former, name));
 }
 
 bool saved_is_inside(const struct saved *inner, const struct saved *outer)
@@ -29,7 +30,7 @@ static bool comes_along(const struct saved_list *selected, const struct saved *s
 	bool is_in_one = false;
 
 	for (size_t i = 0; i < selected->len; i++) {
-		if (selected->data[i] == s)
+		if (streq(selected->data[i]->id, s->id))
 			return false;
 		is_in_one |= saved_is_inside(s, selected->data[i]);
 	}
@@ -83,15 +84,17 @@ static void select_contents(struct restore *r, const struct catalog *all, const 
 	}
 
 	for (size_t i = 0; i < offered->len; i++) {
-		const struct saved *s = offered->data[i];
+		const struct saved *s = restore_as_used_now(r, state, &contents, offered->data[i]);
 		if (is_selected(r->c, s))
 			vec_push(&r->volumes, s);
 		else if (r->whole && is_missing(r->c, s))
 			vec_push(&r->images, s);
 	}
-	for (size_t i = 0; i < contents.len; i++)
-		if (comes_along(&r->volumes, contents.data[i]))
-			vec_push(&r->volumes, contents.data[i]);
+	for (size_t i = 0; i < contents.len; i++) {
+		const struct saved *s = restore_as_used_now(r, state, &contents, contents.data[i]);
+		if (comes_along(&r->volumes, s))
+			vec_push(&r->volumes, s);
+	}
 
 	if (r->volumes.len)
 		qsort(r->volumes.data, r->volumes.len, sizeof(*r->volumes.data), by_path);
@@ -169,6 +172,8 @@ bool restore_is_of_backup(const struct restore *r, const struct saved *s)
 void restore_print_volume(const struct restore *r, const struct saved *s)
 {
 	printf("  volume %s of node %s", saved_title(s), saved_tag(s, "hostname"));
+	if (*saved_tag(s, "was"))
+		printf(", saved as %s", saved_tag(s, "was"));
 	if (!restore_is_of_backup(r, s))
 		printf(", as of %s", saved_tag(s, "backup"));
 }

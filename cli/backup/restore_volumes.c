@@ -3,6 +3,7 @@
 #include "cli/backup/restore.h"
 
 #include "base/os/clock.h"
+#include "base/spec/folders.h"
 #include "base/text/utf8.h"
 #include "cli/core/poller.h"
 #include "cli/core/restoring.h"
@@ -180,6 +181,7 @@ static char *restore_url(const struct restore *r, const struct saved *s, const j
 {
 	CLEAN_FREE char *volume = xstrdup(js(target, "Volume"));
 	CLEAN_FREE char *node = xstrdup(js(target, "NodeID"));
+	CLEAN_FREE char *saved_name = folder_name_or_word(saved_tag(s, *saved_tag(s, "was") ? "was" : "volume"));
 	CLEAN_STRS struct str_list labels = { 0 };
 	CLEAN_STRS struct str_list written = { 0 };
 	CLEAN_BUF struct buf query = { 0 };
@@ -192,7 +194,7 @@ static char *restore_url(const struct restore *r, const struct saved *s, const j
 	if (*saved_tag(s, "file"))
 		buf_puts(&query, "&file=1");
 	saved_tags(r->state, "written", &written);
-	if (strs_has(&written, saved_tag(s, "volume")))
+	if (strs_has(&written, saved_name))
 		buf_puts(&query, "&written=1");
 	saved_tags(s, "label", &labels);
 	for (size_t i = 0; i < labels.n; i++) {

@@ -15,6 +15,7 @@
 #include "cli/volume/on_node.h"
 #include "cli/volume/snapshot.h"
 #include "cli/volume/stack_parts.h"
+#include "cli/volume/successor.h"
 
 #define TAR_END_BYTES 1024 /* the zeros that end an archive */
 
@@ -314,6 +315,55 @@ static int restore_part(struct cli *c, struct part *p, int in, struct mesh_err *
 	return 0;
 }
 
+static bool has_part(const struct parts *parts, const char *word)
+{
+	CLEAN_FREE char *name = folder_name_or_word(word);
+
+	LIST_EACH(parts, const struct part, p)
+		if (streq(p->volume, name))
+			return true;
+	return false;
+}
+
+static struct successor successor_of(const json_t *services, const json_t *volumes, const struct part *p)
+{
+	CLEAN_FREE char *name = folder_name_or_word(p->volume);
+	CLEAN_STRS struct str_list mounts = { 0 };
+
+	EACH(user, jo(list_find(volumes, "Name", name), "Mounts"))
+		strs_addf(&mounts, "%s %s", js(user, "Service"), js(user, "Target"));
+	return successor_find(services, volumes, p->volume, &mounts);
+}
+
+/* An archive does not say whose files it has, so only the user can send them to another volume. */
+static int check_still_used(struct cli *c, const struct parts *parts, struct mesh_err *err)
+{
+	JSON_CLEAN services = NULL;
+	JSON_CLEAN list = NULL;
+	if (api_get(c, &services, NULL, "/services") || api_get(c, &list, NULL, "/_mesh/volumes"))
+		return 0; /* A daemon that is no manager knows of no services. */
+
+	size_t unclear = 0;
+	LIST_EACH(parts, const struct part, p) {
+		const struct successor now = successor_of(services, jo(list, "Volumes"), p);
+		if (!now.source || has_part(parts, now.source))
+			continue;
+
+		CLEAN_FREE char *folder = *p->folder ? xasprintf("--folder %s ", p->folder) : xstrdup("");
+		fprintf(stderr, "Service %s now has %s at %s, in place of %s.\n", now.service, now.source, now.target,
+		        p->volume);
+		fprintf(stderr, "  To fill that: meshctl volume restore --force %s%s %s\n", folder, now.source,
+		        c->args[c->nargs - 1]);
+		fprintf(stderr, "  To fill the former one, first let the service mount it again.\n");
+		unclear++;
+	}
+
+	if (unclear)
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "nothing was restored, because a service would not see the restored files");
+	return 0;
+}
+
 static void leave_out(struct part *p, const char *why)
 {
 	p->failed = true;
@@ -348,7 +398,7 @@ static int restore_all(struct cli *c, int in, struct mesh_err *err)
 	    parts_of_folders(jo(checked, "Folders"), &parts, err))
 		return err->code;
 	parts_place(c, &parts, flag_str(c, "node"));
-	if (check_parts(c, &parts, err))
+	if (check_still_used(c, &parts, err) || check_parts(c, &parts, err))
 		return err->code;
 
 	LIST_EACH(&parts, struct part, p) {
@@ -370,6 +420,8 @@ static int restore_one(struct cli *c, int in, struct mesh_err *err)
 	CLEAN_PARTS struct parts parts = { 0 };
 
 	parts_add(&parts, c->args[0], flag_str(c, "node"), flag_str(c, "folder"));
+	if (check_still_used(c, &parts, err))
+		return err->code;
 	return restore_part(c, parts.v, -1, err) ?: restore_part(c, parts.v, in, err);
 }
 

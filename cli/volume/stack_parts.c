@@ -9,6 +9,7 @@
 #include "base/spec/shipped.h"
 #include "base/text/path.h"
 #include "cli/core/poller.h"
+#include "cli/volume/successor.h"
 
 #define STACK_LABEL "com.docker.stack.namespace"
 #define REPORT_WAIT_NS (3 * NS_PER_SEC)
@@ -159,6 +160,17 @@ static void note_stacks(struct choice *x, const json_t *volume, const json_t *co
 		note_member(x, volume, stack_of(list_find(x->services, "Spec.Name", json_string_value(user) ?: "")));
 }
 
+static void note_mounts(struct choice *x, const char *volume)
+{
+	CLEAN_STRS struct str_list mounts = { 0 };
+
+	successor_list_mounts(x->services, volume, &mounts);
+	for (size_t i = 0; i < mounts.n; i++) {
+		CLEAN_FREE char *text = xasprintf("%s %s", volume, mounts.v[i]);
+		strs_add_once(&x->left->mounts, text);
+	}
+}
+
 /* Is it one of several copies of a folder that tasks only read? */
 static bool is_only_read(const struct choice *x, const json_t *volume, const json_t *copy)
 {
@@ -184,6 +196,7 @@ static void add_copy(struct choice *x, const json_t *volume, const json_t *copy)
 	}
 
 	note_stacks(x, volume, copy);
+	note_mounts(x, name);
 	if (*js(volume, "Path") && !jb(copy, "Listed") && streq(state, "ready")) {
 		lack(x, name, is_used(x, name, copy),
 		     xasprintf("folder %s of node %s is left out: the node does not list it.", js(volume, "Path"),
@@ -478,6 +491,7 @@ void left_out_fini(struct left_out *left)
 	strs_clear(&left->paths);
 	strs_clear(&left->unsaved);
 	strs_clear(&left->members);
+	strs_clear(&left->mounts);
 	strs_clear(&left->stacks);
 }
 

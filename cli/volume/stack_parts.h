@@ -18,6 +18,7 @@ struct left_out {
 	struct str_list paths;    /* the sources of the bind mounts that no backup has */
 	struct str_list
 		members; /* "STACK VOLUME" for the stacks of each volume, saved or not; a folder has its path there */
+	struct str_list mounts;  /* "VOLUME SERVICE TARGET" for the mounts of each volume */
 	struct str_list stacks;  /* those that have services */
 	struct str_list unsaved; /* "SERVICE PATH" for each of those that has files */
 };

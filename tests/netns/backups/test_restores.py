@@ -150,3 +150,52 @@ def test_an_anonymous_volume_of_a_sleeping_service_is_restored(fresh_lab: Callab
     follow_advice(l, 2, said, "node rm")
     l.meshctl(2, "service", "scale", "-d", "napper=1")
     assert inside(l, 2, "napper", "cat /data/rows") == "nap\n"
+
+
+@pytest.mark.long
+def test_a_restore_follows_a_renamed_project(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+    l, repo, archive = fresh_lab(nodes=1, init=False), Restic(tmp_path), str(tmp_path / "shop.tar")
+    form_cluster(l)
+
+    def deploy(project: str, volume: str) -> None:
+        (tmp_path / project / "stack.yml").write_text(json.dumps({"volumes": {"v": {"name": volume}},
+                                                                  "services": {"db": idle(volumes=["./data:/data", "v:/files"])}}))
+        l.meshctl(1, "stack", "deploy", "--detach=false", "-c", str(tmp_path / project / "stack.yml"), "shop")
+
+    def stop() -> None:
+        l.meshctl(1, "service", "scale", "shop_db=0")
+        wait_for(lambda: not l.get(1, "/containers/json"), 30, "the task to end")
+
+    def run_restore(*flags: str, rc: int = 0) -> str:
+        return backup(l, "restore", *repo.flags, "--force", "--yes", *flags, rc=rc)
+
+    (tmp_path / "old/data").mkdir(parents=True)
+    deploy("old", "files")
+    inside(l, 1, "shop_db", "echo saved | tee /data/a /files/a")
+    backup(l, "configure", *repo.flags)
+    backup(l, "run")
+    l.meshctl(1, "volume", "backup", "--stack", "shop", archive)
+    stop()
+
+    (tmp_path / "old").rename(tmp_path / "new")
+    deploy("new", "files")
+    stop()
+    rows = tmp_path / "new/data/a"
+    for _ in range(2):
+        rows.write_text("later")
+        assert f"saved as {tmp_path}/old/data" in run_restore("--stack", "shop")
+        assert rows.read_text() == "saved\n"
+
+    rows.write_text("later")
+    refusal = l.meshctl(1, "volume", "restore", "--all", "--force", archive, rc=1).stderr
+    follow_advice(l, 1, refusal, "volume restore")
+    assert rows.read_text() == "saved\n" and not (tmp_path / "old").exists()
+
+    # Nothing shows that another volume has the same data.
+    l.meshctl(1, "service", "update", "--mount-add", "src=other,dst=/files", "--replicas", "1", "shop_db")
+    stop()
+    rows.write_text("later")
+    assert "restore with: --volume other" in run_restore("--stack", "shop", rc=1) and rows.read_text() == "later"
+    assert "now has other at /files" in l.meshctl(1, "volume", "restore", "--force", "files", archive, rc=1).stderr
+    run_restore("--volume", "other")
+    assert (data(l, 1, "other") / "a").read_text() == "saved\n"

@@ -191,6 +191,8 @@ static void write_copy(struct jw *w, const struct listing *l, const char *volume
 		jw_kbool(w, "File", true);
 	if (c.written)
 		jw_kbool(w, "Written", true);
+	if (stored->moved_from)
+		jw_kstr(w, "MovedFrom", stored->moved_from);
 	const struct wire_volume *fresh = fresh_of(l, c.node.s, volume);
 	if (fresh && fresh->modified_at)
 		jw_ktime(w, "ModifiedAt", fresh->modified_at);
@@ -256,6 +258,21 @@ static void write_stacks(struct jw *w, const struct md_volume *v)
 		jw_kstrs(w, "Stacks", &stacks);
 }
 
+static void write_mounts(struct jw *w, const struct md_volume *v)
+{
+	if (!v->users.n)
+		return;
+
+	jw_kopen(w, "Mounts", '[');
+	LIST_EACH(&v->users, const struct md_volume_user, u) {
+		jw_open(w, '{');
+		jw_kstr(w, "Service", u->service);
+		jw_kstr(w, "Target", u->target);
+		jw_close(w, '}');
+	}
+	jw_close(w, ']');
+}
+
 static void write_volume(struct jw *w, const struct listing *l, const struct md_volume *v, int64_t backup_at)
 {
 	jw_open(w, '{');
@@ -265,6 +282,7 @@ static void write_volume(struct jw *w, const struct listing *l, const struct md_
 	if (v->unsaved)
 		jw_kbool(w, "Unsaved", true);
 	write_stacks(w, v);
+	write_mounts(w, v);
 	write_status(w, l, v);
 	if (backup_at)
 		jw_ktime(w, "BackupAt", backup_at);

@@ -283,12 +283,15 @@ static int prepare_one(const char *folder, const struct agent_volume *v, struct 
 static void take_identity(const char *dir, struct agent_volume *v)
 {
 	SCH_LOCAL(wire_volume, found);
+	SCH_LOCAL(agent_volume, before);
 	bool exists = volume_find(dir, v->name, &found) && !found.missing;
 
 	if (exists && found.stamp.role == COPY_CURRENT) {
 		sch_replace(&md_stamp_schema, &v->stamp, &found.stamp);
 		v->created_at = found.created_at;
 		md_passes_set(&v->passes, &found.passes);
+		if (!volume_read(dir, v->name, &before))
+			str_set(&v->proof.moved_from, before.proof.moved_from);
 	} else {
 		sch_replace(&md_stamp_schema, &v->stamp, &(struct md_stamp){ 0 });
 		v->created_at = clock_wall_ns();
