@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
-from meshlab import BUILD, wait_for
+from meshlab import BUILD, run, wait_for
 from trees import DEFAULT_ACL, acl, describe, fill, write_at
 
 pytestmark = pytest.mark.usefixtures("machine")
@@ -117,6 +117,28 @@ def test_a_copy_has_all_attributes(tmp_path: Path) -> None:
     c.check()
     assert c.run("still").sent == 0
     c.check()
+
+
+def test_a_btrfs_snapshot_is_no_change(tmp_path: Path) -> None:
+    """The layout is snapper's. In the snapshot, .snapshots is a directory whose ctime is the time of each lookup."""
+    disk, top = tmp_path / "disk", tmp_path / "top"
+    top.mkdir()
+    run("truncate", "-s", "128M", disk)
+    run("mkfs.btrfs", "-q", disk)
+    if run("mount", "-o", "loop", disk, top, rc=None).returncode:
+        pytest.skip("probed for Btrfs on a loop device: cannot mount it")
+    try:
+        c = Copy(tmp_path)
+        c.source = top / "data"
+        for subvolume in c.source, c.source / ".snapshots":
+            run("btrfs", "subvolume", "create", subvolume)
+        (c.source / "rows").write_text("one")
+        run("btrfs", "subvolume", "snapshot", "-r", c.source, c.source / ".snapshots/1")
+
+        assert c.run("still").sent >= 0 and (c.target / ".snapshots/1/rows").read_text() == "one"
+        assert program("pack", c.source, "still").returncode == 0
+    finally:
+        run("umount", "--lazy", top)
 
 
 def change_something(rng: random.Random, top: Path) -> None:

@@ -171,9 +171,7 @@ static void put_tree(int dir, const char *name)
 		close(fd);
 	}
 
-	if (fstat(found, &st))
-		tree_fail("stat");
-	tree_check_still(&st);
+	tree_check_still(found);
 	close(found);
 }
 

@@ -270,17 +270,6 @@ static void send_entry(const char *name, const struct stat *st, struct index_key
 	channel_put(MESSAGE_ENTRY, &e, sizeof(e), rest, n);
 }
 
-static void check_still(int fd)
-{
-	struct stat st;
-	if (!pass.still)
-		return;
-
-	if (fstat(fd, &st))
-		tree_fail("stat");
-	tree_check_still(&st);
-}
-
 static void send_same(const char *name, const struct stat *st, const struct index_file *old, uint32_t flags)
 {
 	size_t n = 0;
@@ -368,14 +357,14 @@ static void send_dir(int dir, const char *name, const struct stat *own, struct i
 			close(fd);
 		} else {
 			send_file(found, names.v[i], &st, index_key_of(key, names.v[i]));
-			check_still(found);
+			tree_check_still(found);
 			close(found);
 		}
 		tree_leave(mark);
 		advance(0);
 	}
 
-	check_still(dir);
+	tree_check_still(dir);
 	tree_names_free(&names);
 	channel_put(MESSAGE_UP, NULL, 0, NULL, 0);
 }

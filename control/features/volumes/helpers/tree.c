@@ -3,11 +3,13 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <sched.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/mount.h>
 #include <sys/param.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <sys/xattr.h>
@@ -22,6 +24,7 @@
 #define RESERVE_DIVISOR 50 /* A copy leaves a fiftieth of the disk free, or RESERVE_MAX bytes if that is less. */
 #define RESERVE_MAX (1ull << 30)
 #define TICK_WAIT_MS 100
+#define BTRFS_STUB_INODE 2 /* The kernel calls it BTRFS_EMPTY_SUBVOL_DIR_OBJECTID. */
 #define PROGRESS_EVERY_NS (200 * NS_PER_MS)
 
 static char path[PATH_MAX] = ".";
@@ -411,14 +414,25 @@ void tree_vanished(void)
 		tree_stop(VOLUME_EXIT_CHANGED, "%.300s: something has changed it while it was read", path);
 }
 
-void tree_check_still(const struct stat *st)
+/* In a Btrfs snapshot an empty directory stands for each inner subvolume. Its ctime is the time of its lookup. */
+static bool is_subvolume_stub(int fd, const struct stat *st)
+{
+	struct statfs fs;
+	return st->st_ino == BTRFS_STUB_INODE && !fstatfs(fd, &fs) && fs.f_type == BTRFS_SUPER_MAGIC;
+}
+
+void tree_check_still(int fd)
 {
 	if (!still_since)
 		return;
 
+	struct stat st;
+	if (fstat(fd, &st))
+		tree_fail("stat");
+
 	/* A time in the future is from before the clock was set back. */
-	int64_t changed_at = ns_of(st->st_ctim);
-	if (changed_at >= still_since && changed_at <= now_ns(CLOCK_REALTIME))
+	int64_t changed_at = ns_of(st.st_ctim);
+	if (changed_at >= still_since && changed_at <= now_ns(CLOCK_REALTIME) && !is_subvolume_stub(fd, &st))
 		tree_vanished();
 }
 

@@ -80,8 +80,8 @@ bool tree_xattrs_set(int fd, const uint8_t *list, size_t n);
 
 /* From now on, tree_check_still and tree_vanished fail for files that change. */
 void tree_begin_still(void);
-/* st must have been taken after all else of the file was read. */
-void tree_check_still(const struct stat *st);
+/* Call it after all of the file was read. */
+void tree_check_still(int fd);
 void tree_vanished(void);
 
 /* Fails unless the disk of dir has room for this many more bytes, and a reserve for the node's tasks. */
