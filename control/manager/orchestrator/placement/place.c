@@ -239,7 +239,7 @@ static void note_waiting(struct map *slots, const struct md_task *t)
 		ids_add(slots, slot_key(t->slot, t->node.s, key));
 }
 
-/* The outdated tasks of v's service that stop before their successors start, by slot. The tasks are borrowed. */
+/* The outdated or restarted tasks of v's service that stop before their successors start, by slot. They are borrowed. */
 static void find_predecessors(struct orch *orch, const struct pick *v, size_t n, struct map *out)
 {
 	struct map waiting = { 0 };
@@ -256,7 +256,7 @@ static void find_predecessors(struct orch *orch, const struct pick *v, size_t n,
 	for (size_t i = 0; i < all.n; i++) {
 		const struct md_task *t = store_tx_get(orch->tx, STORE_TASK, ((const struct md_meta *)all.v[i])->id);
 		if (t && task_started(t) && map_has(&waiting, slot_key(t->slot, t->node.s, key)) &&
-		    !orch_task_current(orch, svc, t))
+		    (t->replacement == MD_REPLACEMENT_RESTART || !orch_task_current(orch, svc, t)))
 			map_put(out, key, (void *)t);
 	}
 	map_fini(&waiting);
