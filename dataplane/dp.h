@@ -284,6 +284,7 @@ struct dp_attach {
 	bool shared;                 /* other tasks may have interfaces in the same namespace */
 	bool member;                 /* connections of a shared namespace come from its addresses */
 	bool router;                 /* as in dp_endpoint */
+	bool internal;               /* For this task all its nets are internal ones, also the node's local one. */
 	/* The addresses of the cluster from which it reaches the outside. With one, the other protocol has no way out. */
 	struct dp_egress egress;
 };

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "base/text/text.h"
+#include "control/manager/store/restoring.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
 #include "control/model/objects/network.h"
@@ -264,6 +265,12 @@ static struct finding *tell_external_name(struct inquiry *q, int severity, const
 {
 	struct finding *f;
 
+	if (restoring_is_drill(q->s)) {
+		f = why_add(q, severity, FOUND_INTERNAL, "it asks for the name %s, but a drill reaches nothing outside",
+		            name);
+		finding_mend(f, "check the rest without that server");
+		return f;
+	}
 	if (!has_egress(q)) {
 		f = why_add(q, severity, FOUND_INTERNAL, "it asks for the name %s, but has only internal networks",
 		            name);

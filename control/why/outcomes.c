@@ -2,6 +2,7 @@
 /* Assesses the connections of a service's tasks by how they have ended (dataplane/state/outcomes.h). */
 #include "control/why/inquiry.h"
 
+#include "control/manager/store/restoring.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
 #include "control/model/objects/network.h"
@@ -301,7 +302,10 @@ static void tell_dropped(struct inquiry *q, const struct failure *x, const struc
 {
 	struct finding *f;
 
-	if (streq(x->call->reason, "internal")) {
+	if (streq(x->call->reason, "internal") && restoring_is_drill(q->s)) {
+		f = add(q, x, FOUND_INTERNAL, "but a drill reaches nothing outside");
+		finding_mend(f, "check the rest without that server");
+	} else if (streq(x->call->reason, "internal")) {
 		f = add(q, x, FOUND_INTERNAL, "but has only internal networks");
 		finding_mend(f, "give it a network that is not internal, too");
 		why_add_network(q, f, q->service, NULL, "--network-add NETWORK");

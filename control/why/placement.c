@@ -4,6 +4,7 @@
 #include "control/manager/orchestrator/orchestrator.h"
 #include "control/manager/scheduler/constraint.h"
 #include "control/manager/scheduler/scheduler.h"
+#include "control/manager/store/drill.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/labels/pod.h"
 #include "control/model/nodes/replace.h"
@@ -409,9 +410,15 @@ static void tell_pending(struct inquiry *q, const struct md_task *t, size_t coun
 	const char *who = count > 1 ? why_text(q, "%zu tasks", count) : why_task_name(q, t);
 	int severity = why_severity_by_tasks(q);
 	const struct md_node *home = store_get(q->s, STORE_NODE, t->home.s);
+	CLEAN_FREE char *way_out = drill_way_out(q->s, t);
 	struct finding *f;
 
-	if (home && t->status.cause == CAUSE_AWAITS_NODE) {
+	if (way_out) {
+		f = why_add(q, severity, FOUND_PLACEMENT, "the drill does not start %s, which could reach outside",
+		            who);
+		finding_evidence(f, "%s", way_out);
+		finding_mend(f, "change that on this copy, or check the rest without this service");
+	} else if (home && t->status.cause == CAUSE_AWAITS_NODE) {
 		f = why_add(q, severity, FOUND_DOWN, "%s %s %s", who, count > 1 ? "are" : "is", err);
 		why_await_boot(q, f, home);
 	} else if (t->status.cause == CAUSE_AWAITS_MEMBER) {

@@ -4,7 +4,7 @@
 bool way_out_from_ingress(const struct node *node, const struct dp_task *t, const struct dp_tnet *n)
 {
 	return !node->driver->routes && n->ingress && !n->wire.ipv6_only && t->way_out < t->nets.n &&
-	       !t->nets.v[t->way_out].ingress;
+	       task_net_leads_out(&t->nets.v[t->way_out]);
 }
 
 static bool has_label(const struct dp_task *t)
@@ -81,7 +81,7 @@ void way_out_tasks(const struct node *node, struct nft_tasks *out)
 			want_egress(node, t, out);
 			continue;
 		}
-		if (t->way_out < t->nets.n && !t->nets.v[t->way_out].ingress)
+		if (t->way_out < t->nets.n && task_net_leads_out(&t->nets.v[t->way_out]))
 			want_way_out(node, t, bridge, out);
 		for (size_t i = 0; i < t->nets.n; i++) {
 			const struct dp_tnet *n = &t->nets.v[i];

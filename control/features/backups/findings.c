@@ -16,7 +16,8 @@ static char *describe_problem(const struct md_backup *b, int64_t now, const char
 
 	if (st->drill) {
 		*remedy = "discard the cluster when the drill is over";
-		return xasprintf("this cluster is a drill: backups, following, pools, scheduled jobs, certificates, "
+		return xasprintf("this cluster is a drill: its tasks reach nothing outside, and backups, following, "
+		                 "pools, scheduled jobs, certificates, "
 		                 "cluster addresses and notices are paused. It is a copy from backup %s",
 		                 st->restored_from ?: "");
 	}

@@ -7,6 +7,8 @@
 #include "base/text/repository.h"
 #include "control/api/common/notice.h"
 #include "control/features/backups/restores.h"
+#include "control/manager/orchestrator/updates/replace.h"
+#include "control/manager/store/drill.h"
 #include "control/manager/store/rebooting.h"
 #include "control/manager/store/restoring.h"
 #include "control/model/calendar/cron.h"
@@ -206,10 +208,20 @@ char *backup_repository_shown(const struct md_backup *b)
 
 /* ---- a run ---- */
 
+/* A task stays confined for life. One that has no successor of its kind, such as a job's, runs to its end. */
+static void replace_confined_tasks(struct store_tx *tx)
+{
+	STORE_EACH(store_tx_base(tx), STORE_TASK, struct md_task, t)
+		if (drill_confines(t))
+			(void)orch_replace_task(tx, t, NULL);
+}
+
 void backup_end_pause(struct store_tx *tx)
 {
 	struct md_backup *b = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
 
+	if (b->status.drill)
+		replace_confined_tasks(tx);
 	b->status.paused = b->status.drill = false;
 	b->status.restored_at = 0;
 	free(TAKE(b->status.restored_from));

@@ -16,6 +16,7 @@
 #include "control/manager/orchestrator/tasks/standalone.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/manager/orchestrator/updates/updater.h"
+#include "control/manager/store/restoring.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
 #include "control/model/nodes/replace.h"
@@ -196,6 +197,10 @@ static void on_event(void *arg, const struct store_event *ev)
 			alloc_volume_put(orch->alloc, ev->new);
 		else
 			alloc_volume_del(orch->alloc, meta->id);
+		break;
+	case STORE_BACKUP:
+		if (restoring_changes(ev))
+			orch->retry_waiting = true;
 		break;
 	case STORE_CLUSTER:
 		if (ev->new) {

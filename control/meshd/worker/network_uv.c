@@ -21,6 +21,7 @@
 #include "control/meshd/worker/lans.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
+#include "control/manager/store/drill.h"
 #include "control/model/labels/egress.h"
 #include "control/model/labels/pod.h"
 #include "control/model/labels/publish.h"
@@ -684,7 +685,9 @@ void network_attach(struct network *n, const struct md_task *t, int pid, int udp
 	a->shared = md_pod_name(&t->service_labels) != NULL;
 	a->member = md_is_stateful(&t->service_labels);
 	a->router = md_task_is_router(t);
-	a->egress = md_egress_of(&t->service_labels);
+	a->internal = drill_confines(t);
+	if (!a->internal)
+		a->egress = md_egress_of(&t->service_labels);
 	const struct md_container_spec *c = t->spec.container;
 	for (size_t i = 0; c && c->dns && i < c->dns->nameservers.n; i++)
 		strs_add(&a->nameservers, c->dns->nameservers.v[i]);

@@ -87,6 +87,7 @@ struct dns_order_task {
 	uint64_t key;               /* of its tally */
 	bool has_process;           /* Without a daemon it is served while that process lives. */
 	bool holds;                 /* its answers with addresses wait for DNS_ORDER_GRANTED */
+	bool internal;              /* All its networks count as internal ones. */
 	uint32_t n_networks;
 	network_id networks[DNS_NETWORKS_MAX];
 };

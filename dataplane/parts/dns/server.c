@@ -231,6 +231,7 @@ static void note_caller(struct dns_server *s, const char *caller, const struct s
 static void describe(struct served *t, const struct dns_task *task)
 {
 	t->service = task->service;
+	t->internal = task->internal;
 	t->networks.len = t->links.len = 0;
 	set_servers(t, task->nameservers);
 	for (size_t i = 0; i < task->n_networks; i++)

@@ -10,7 +10,8 @@
 struct served {
 	int udp, tcp;
 	uint64_t serial, netns;
-	pid_t pid; /* as in dns_task */
+	pid_t pid;     /* as in dns_task */
+	bool internal; /* as in dp_attach */
 	service_id service;
 	struct dns_upstreams own;
 	struct buf links; /* as in struct dns_order_task */

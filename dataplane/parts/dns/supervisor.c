@@ -161,6 +161,7 @@ static bool send_task(struct supervisor *v, const char *task, struct dns_order *
 	o->task.key = dns_caller_key(dns_caller_of(t, task));
 	o->task.has_process = process >= 0;
 	o->task.holds = map_has(&v->s->held, t->service.s);
+	o->task.internal = t->internal;
 	o->task.links_size = (uint32_t)t->links.len;
 	VEC_EACH(&t->networks, const network_id, network)
 		mesh_id_set(o->task.networks[o->task.n_networks++].s, network->s);

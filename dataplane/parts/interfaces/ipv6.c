@@ -65,6 +65,11 @@ static void choose_way_out6(struct dp_task *t)
 	}
 	if (may && out)
 		out->wire.out6 = out->wire.default6 = true;
+
+	/* A task that is kept inside answers the clients of its host ports as it does over IPv4. */
+	struct dp_tnet *way = t->way_out < t->nets.n ? &t->nets.v[t->way_out] : NULL;
+	if (way && way->internal && !ip_addr_is_none(&way->wire.ip6))
+		way->wire.default6 = true;
 }
 
 /* The node's own ports are open on IPv6 if the machine has it, unless the cluster's ports are not. */

@@ -179,13 +179,18 @@ int interfaces_resolve(struct interfaces_part *self, int ns, const struct dp_att
 			return rc;
 		dp_mac_given(n->mac, &out->wire.ip, out->wire.mac);
 		out->wire.shared = a->shared;
+		if (a->internal)
+			out->internal = true;
 	}
 
 	/*
 	 * The default route goes through the first network that has a way out; else through the ingress network, for
-	 * answers to clients only.
+	 * answers to clients only. A task that is kept inside also answers those of its host ports.
 	 */
 	t->way_out = t->nets.n;
+	for (size_t i = t->nets.n; a->internal && i-- > 0;)
+		if (!t->nets.v[i].wire.ipv6_only)
+			t->way_out = i;
 	for (size_t i = t->nets.n; i-- > 0;)
 		if (t->nets.v[i].ingress)
 			t->way_out = i;

@@ -82,8 +82,8 @@ static void find_proxied(const struct node *node, struct ip_addrs *out)
 /* A policy, a LAN or a fixed address for the way out would decide about a probe before the machine's firewall does. */
 static bool leaves_plainly(const struct node *node, const struct dp_task *t)
 {
-	if (t->way_out >= t->nets.n || t->nets.v[t->way_out].ingress || t->router || t->shared || t->lans.n ||
-	    !ip_addr_is_none(&t->egress.by[0]) || !ip_addr_is_none(&t->egress.by[1]))
+	if (t->way_out >= t->nets.n || !task_net_leads_out(&t->nets.v[t->way_out]) || t->router || t->shared ||
+	    t->lans.n || !ip_addr_is_none(&t->egress.by[0]) || !ip_addr_is_none(&t->egress.by[1]))
 		return false;
 
 	for (size_t i = 0; i < t->nets.n; i++) {

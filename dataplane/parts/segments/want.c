@@ -41,7 +41,7 @@ static void add_candidates(const struct node *node, const struct dp_task *t, con
 	for (size_t i = 0; i < t->nets.n; i++) {
 		const struct dp_tnet *n = &t->nets.v[i];
 		s.ip = n->wire.ip;
-		if (i == t->way_out && !n->ingress)
+		if (i == t->way_out && task_net_leads_out(n))
 			vec_push(out, s);
 		s.ip = n->wire.ip6;
 		if (n->wire.out6 && !n->routed)

@@ -13,6 +13,8 @@
 #include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/manager/orchestrator/updates/updater.h"
 #include "control/manager/scheduler/last_resort.h"
+#include "control/manager/store/drill.h"
+#include "control/manager/store/restoring.h"
 #include "control/model/labels/pod.h"
 #include "control/model/labels/stateful.h"
 
@@ -92,6 +94,8 @@ void place_assigned(struct orch *orch, struct md_task *t, const char *message)
 		alloc_lan(orch->alloc, t, sched_node(orch->sched, t->node.s));
 		member_follow(orch, t);
 	}
+	if (restoring_is_drill(orch->s))
+		smap_set(&t->labels, MD_LABEL_DRILL, "true");
 	t->status.state = MD_TASK_ASSIGNED;
 	t->status.timestamp = orch->now;
 	str_set(&t->status.err, NULL);
@@ -178,6 +182,17 @@ static bool waits_for_member(struct orch *orch, const struct md_task *t)
 	return true;
 }
 
+static bool waits_in_drill(struct orch *orch, const struct md_task *t)
+{
+	CLEAN_FREE char *way = drill_way_out(orch->s, t);
+	if (!way)
+		return false;
+
+	CLEAN_FREE char *why = xasprintf("a drill starts no task that could reach outside: %s", way);
+	place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling", CAUSE_OTHER, why);
+	return true;
+}
+
 /* Places v[0..n), tasks of one spec. */
 static void place_group(struct orch *orch, const struct pick *v, size_t n)
 {
@@ -191,6 +206,8 @@ static void place_group(struct orch *orch, const struct pick *v, size_t n)
 		if (!allocate(orch, store_tx_get(orch->tx, STORE_TASK, id)))
 			continue;
 		const struct md_task *t = store_tx_get(orch->tx, STORE_TASK, id);
+		if (waits_in_drill(orch, t))
+			continue;
 		if (ID_EMPTY(t->node) && waits_for_member(orch, t))
 			continue;
 		if (placed_by_feature(orch, t) || (ID_EMPTY(t->node) && home_place(orch, t))) {

@@ -6,6 +6,9 @@
 
 bool dns_only_internal(const struct task *t)
 {
+	if (t->internal)
+		return true;
+
 	for (size_t i = 0; i < t->n_zones; i++)
 		if (!dns_zone_internal(t->zones[i]))
 			return false;

@@ -38,7 +38,7 @@ struct task {
 	struct dns_zone **zones; /* of those networks that have one */
 	size_t n_zones;
 	size_t n_conns, n_forwards;
-	bool holds;                         /* as in dns_order_task */
+	bool holds, internal;               /* as in dns_order_task */
 	struct held *held_head, *held_tail; /* oldest first */
 	size_t held_bytes;
 	bool dead; /* its sockets are closed, and it is freed after this round of events */

@@ -108,6 +108,7 @@ static void set_task(struct resolver *s, const struct dns_order_task *o, const i
 	t->service = o->service;
 	t->key = o->key;
 	t->holds = o->holds;
+	t->internal = o->internal;
 	t->n_networks = o->n_networks;
 	free(t->networks);
 	t->networks = xmemdup(o->networks, o->n_networks * sizeof(*o->networks));

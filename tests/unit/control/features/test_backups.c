@@ -5,9 +5,11 @@
 #include "control/features/backups/runs.h"
 #include "control/features/backups/targets.h"
 #include "control/features/volumes/copies/copies.h"
+#include "control/manager/store/drill.h"
 #include "control/manager/store/restoring.h"
 #include "control/migrate/conversions.h"
 #include "control/model/nodes/reboot.h"
+#include "control/model/objects/network.h"
 #include "control/model/wire/wire.h"
 #include "control/why/inquiry.h"
 #include "tests/support/orch_services.h"
@@ -472,6 +474,60 @@ static void a_run_that_is_due_during_a_reboot_follows_it(void **)
 	world_close(&w);
 }
 
+/* ---- the tasks of a drill ---- */
+
+/* part is NULL if the task can be kept inside. */
+static void assert_way_out(struct world *w, const struct md_task *t, const char *part)
+{
+	CLEAN_FREE char *way = drill_way_out(w->s, t);
+	if (part)
+		assert_non_null(strstr(way ?: "", part));
+	else
+		assert_null(way);
+}
+
+static void a_drill_starts_no_task_that_could_get_out(void **)
+{
+	struct world w;
+	SCH_LOCAL(md_task, t);
+	begin(&w);
+	assert_int_equal(configure(&w, "/first"), 0);
+	IN_TX(&w, {
+		struct md_network *n = store_tx_create(tx, STORE_NETWORK, "lan");
+		n->spec.name = xstrdup("office");
+		n->spec.driver.name = xstrdup("macvlan");
+	});
+
+	LIST_ADD(&t.spec.networks)->target = xstrdup("host");
+	assert_way_out(&w, &t, NULL);
+	WORLD_EDIT(&w, STORE_BACKUP, MD_BACKUP_ID, struct md_backup, b, b->status.drill = true);
+	assert_way_out(&w, &t, "the host's network");
+	str_set(&t.spec.networks.v->target, "lan");
+	assert_way_out(&w, &t, "the macvlan network office");
+	str_set(&t.spec.networks.v->target, "bridge");
+	assert_way_out(&w, &t, NULL);
+
+	t.spec.container = sch_new(&md_container_spec_schema);
+	struct md_mount *m = LIST_ADD(&t.spec.container->mounts);
+	*m = (struct md_mount){ MD_MOUNT_BIND, xstrdup("/var/run/docker.sock"), xstrdup("/data") };
+	assert_way_out(&w, &t, "can start containers");
+	m->type = MD_MOUNT_VOLUME;
+	m->volume = XNEW(struct md_volume_options);
+	m->volume->driver = XNEW(struct md_driver);
+	smap_set(&m->volume->driver->options, "type", "nfs");
+	assert_way_out(&w, &t, "file server");
+	smap_set(&m->volume->driver->options, "type", "tmpfs");
+	assert_way_out(&w, &t, NULL);
+	str_set(&m->volume->driver->name, "rclone");
+	assert_way_out(&w, &t, "the plugin rclone");
+	str_set(&m->volume->driver->name, "local");
+
+	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n0")->meta.id, struct md_node, n,
+	           (n->spec.availability = MD_AVAIL_ACTIVE, n->description.level = STORE_LEVEL_DATA - 1));
+	assert_way_out(&w, &t, "node n0 has an earlier meshd");
+	world_close(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -488,6 +544,7 @@ int main(void)
 		cmocka_unit_test(a_worker_names_only_an_image_whose_services_it_has_run),
 		cmocka_unit_test(advice_names_a_former_node_by_its_id),
 		cmocka_unit_test(a_drill_lasts_until_its_owner_ends_it),
+		cmocka_unit_test(a_drill_starts_no_task_that_could_get_out),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
