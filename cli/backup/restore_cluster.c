@@ -189,9 +189,8 @@ static void print_next_steps(const struct restore *r, const json_t *nodes, const
 		printf("\n'meshctl doctor' names what still waits. This is a drill: backups, following, pools, "
 		       "scheduled "
 		       "jobs, certificates, cluster addresses and notices are paused. Your services reach nothing "
-		       "outside the cluster, and "
-		       "those that could do not start. To end it, discard this machine, or: meshctl swarm leave "
-		       "--force\n");
+		       "outside the cluster, and those that could do not start. To end it, discard this machine, or: "
+		       "meshctl swarm leave --force\n");
 	else
 		printf("\n'meshctl doctor' names what still waits. Backups are paused, and so is following. If this "
 		       "was an "

@@ -26,8 +26,8 @@ static void expect(const char *saved, const char *mount, const char *of_db, cons
 		strs_add(&mounts, mount);
 
 	const struct successor now = successor_find(services, volumes, saved, &mounts);
-	CLEAN_FREE char *got =
-		now.source ? xasprintf("%s %s", now.source, now.is_same_data ? "moved" : "other") : xstrdup("");
+	const char *kind = now.is_same_data ? "moved" : "other";
+	CLEAN_FREE char *got = now.source ? xasprintf("%s %s", now.source, kind) : xstrdup("");
 	assert_string_equal(got, answer);
 }
 
