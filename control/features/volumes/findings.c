@@ -100,10 +100,12 @@ static size_t find_strays(const struct store *s, const struct md_volume *v, stru
 			home->hostname);
 		CLEAN_FREE char *node = finding_quote(ref_of(s, c));
 		CLEAN_FREE char *name = finding_quote(title);
-		finding_mend(f,
-		             "if this copy is the right one: meshctl service scale %s=0, meshctl volume use %s %s, and "
-		             "scale it up again. If not, save it and remove it",
-		             service, name, node);
+		finding_mend(
+			f,
+			"if this copy is the right one: meshctl service scale %s=0, meshctl volume use %s %s, and "
+			"scale it up again. If not, save it and remove it: meshctl volume backup --node %s %s FILE && "
+			"meshctl volume rm --node %s %s",
+			service, name, node, node, name, node, name);
 		finding_command(f, "meshctl volume backup --node %s %s FILE && meshctl volume rm --node %s %s", node,
 		                name, node, name);
 		return 1;
