@@ -5,6 +5,7 @@
 #include <sys/prctl.h>
 
 #include "base/os/clock.h"
+#include "base/spec/anonymous.h"
 #include "base/spec/folders.h"
 #include "base/text/path.h"
 #include "base/text/utf8.h"
@@ -370,6 +371,9 @@ static void save_group(struct run *r, struct part *members, size_t n)
 			taken->path = xstrdup(p->path);
 			taken->file = p->file;
 			strs_add_all(&taken->members, &p->members);
+			if (p->written_by)
+				json_object_set_new(jo(volume, "Labels"), ANONYMOUS_WRITTEN_BY,
+				                    json_string(p->written_by));
 			note_facts(r, p);
 			strs_add(&g.names, p->folder);
 			json_array_append(g.volumes, volume);

@@ -156,6 +156,7 @@ void parts_fini(struct parts *l)
 		free(p->path);
 		free(p->digest);
 		free(p->modified_at);
+		free(p->written_by);
 		strs_clear(&p->members);
 	}
 	free(l->v);

@@ -11,6 +11,7 @@ struct part {
 	char *path;                   /* of a folder; NULL for other volumes */
 	bool file, written;           /* The folder is a single file, or a task has written it. */
 	char *modified_at;            /* A file was modified at this time. It may be NULL. */
+	char *written_by;             /* It is the value of ANONYMOUS_WRITTEN_BY, or NULL. */
 	char *digest;                 /* It stays the same while no file changes. It may be NULL. */
 	char *group;                  /* those with the same one belong to one moment; may be NULL */
 	struct str_list members;      /* These members have their files in it, as "SERVICE.SLOT". */

@@ -103,6 +103,8 @@ static bool is_wanted(const struct choice *x, const json_t *volume, const json_t
 
 	if (folder_is_name(name) && (!*js(volume, "Path") || jb(volume, "Unsaved") || is_elsewhere(copy)))
 		return false;
+	if (is_anonymous(name) && jb(copy, "Empty")) /* It has at most the files of its image. */
+		return false;
 	if (is_used(x, name, copy))
 		return true;
 	if (!x->cluster || streq(js(copy, "State"), "old") || streq(js(copy, "State"), "standby"))
@@ -110,11 +112,11 @@ static bool is_wanted(const struct choice *x, const json_t *volume, const json_t
 	if (folder_is_name(name) && streq(js(copy, "State"), "missing"))
 		return false;
 	if (json_array_size(jo(copy, "Containers")))
-		return !is_anonymous(name);
+		return true;
 	EACH(other, jo(volume, "Copies"))
 		if (is_used(x, name, other))
 			return false;
-	return !jb(copy, "Empty") && !is_anonymous(name);
+	return !jb(copy, "Empty");
 }
 
 static char *folder_of(const struct choice *x, const json_t *volume, const json_t *copy)
@@ -212,6 +214,7 @@ static void add_copy(struct choice *x, const json_t *volume, const json_t *copy)
 		p->stack = xstrdup(stack_of(user));
 		p->file = jb(copy, "File");
 		p->written = jb(copy, "Written");
+		p->written_by = xstrdup(json_string_value(jo(volume, "WrittenBy")));
 		p->modified_at = xstrdup(json_string_value(jo(copy, "ModifiedAt")));
 		EACH(member, jo(copy, "Members"))
 			strs_add(&p->members, json_string_value(member) ?: "");
@@ -335,11 +338,15 @@ static void note_unsaved(struct choice *x, const json_t *binds)
 	}
 }
 
-static void warn_of_anonymous(struct choice *x, const char *service, const char *target)
+/* The managers list the anonymous volumes that later tasks may get. */
+static void check_anonymous(struct choice *x, const json_t *service, const json_t *mount)
 {
+	if (list_find(x->volumes, "Name", js(mount, "Name")) || path_is_scratch(js(mount, "Destination")))
+		return;
+
 	warn(x, xasprintf("%s of service %s is left out: it is an anonymous volume, which ends with its task. Mount a "
 	                  "named volume at exactly this path.",
-	                  target, service));
+	                  js(mount, "Destination"), js(service, "Spec.Name")));
 }
 
 /* A service without a task has only its spec. */
@@ -399,7 +406,7 @@ static void check_mount(struct choice *x, const json_t *item)
 	if (!*name || strs_has(&x->known, key) || is_excluded(x, name))
 		return;
 	if (is_anonymous(name)) {
-		warn_of_anonymous(x, service, js(item, "Mount.Destination"));
+		check_anonymous(x, jo(item, "Service"), jo(item, "Mount"));
 		return;
 	}
 

@@ -1,20 +1,25 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Assesses the files that tasks have written into anonymous volumes. The next task of a slot gets new volumes. */
+/* Assesses the files that tasks have written into anonymous volumes, if each task of the service gets new ones. */
 #include "base/text/path.h"
-#include "control/model/labels/labels.h"
+#include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
 #include "control/model/volumes/volumes.h"
 #include "control/why/inquiry.h"
 
-/* The key of volume is its path in the task, and the value is its name. */
-static bool is_left_behind(const struct inquiry *q, const struct str_pair *volume)
+/* Managers and nodes before this level keep no volume for a service that cannot sleep. */
+static bool would_be_kept(const struct inquiry *q, const struct md_task *t)
 {
-	LIST_EACH(&q->service->slot_volumes, const struct md_slot_volume, kept)
-		if (streq(kept->name, volume->value))
-			return false;
+	const struct md_node *n = store_get(q->s, STORE_NODE, t->node.s);
+	bool is_upgraded = store_level(q->s) >= STORE_LEVEL_DATA && n && n->description.level >= STORE_LEVEL_DATA;
+	return is_upgraded && md_keeps_anonymous(&q->service->spec);
+}
 
-	return !q->job && !path_is_scratch(volume->key) &&
-	       !streq(smap_get(&q->service->spec.labels, MD_LABEL_VOLUMES), MD_VOLUMES_DISPOSABLE);
+/* The key of volume is its path in the task, and the value is its name. */
+static bool is_left_behind(const struct inquiry *q, const struct md_task *t, const struct str_pair *volume)
+{
+	if (md_service_keeps(q->service, volume->value) || would_be_kept(q, t))
+		return false;
+	return !q->job && !path_is_scratch(volume->key) && !md_labels_replaceable(&q->service->spec.labels);
 }
 
 static bool may_leave_files(const struct store *s, const struct md_service *service)
@@ -22,7 +27,7 @@ static bool may_leave_files(const struct store *s, const struct md_service *serv
 	INQUIRY(q, s, NULL, 0, service, NULL);
 	TASK_EACH(&q.running, t)
 		LIST_EACH(&t->status.anonymous, const struct str_pair, volume)
-			if (is_left_behind(&q, volume))
+			if (is_left_behind(&q, t, volume))
 				return true;
 	return false;
 }
@@ -41,30 +46,18 @@ void why_keep_anonymous(const struct store *s, struct why_subject *subject)
 	subject->services = kept;
 }
 
-static void advise(struct inquiry *q, struct finding *f, const struct md_task *t, const struct str_pair *volume)
+static void advise(const struct inquiry *q, struct finding *f)
 {
+	const char *keep =
+		"give each task a named volume at exactly this path, and fill it by meshctl volume backup and "
+		"restore";
+	if (md_keeps_anonymous(&q->service->spec))
+		keep = "upgrade all managers and this task's node before you change the service";
+
 	/* The label would also let the service start without its named volumes and folders. */
 	const char *otherwise =
 		q->spec->mounts.n ? "mount a tmpfs there" : "set the label " MD_LABEL_VOLUMES "=" MD_VOLUMES_DISPOSABLE;
-	if (q->wanted > 1) {
-		finding_mend(f,
-		             "give each task a named volume at exactly this path, and fill it by meshctl volume backup "
-		             "and restore. If the files may be lost, %s",
-		             otherwise);
-		return;
-	}
-
-	const char *stack = smap_get(&q->service->spec.labels, MD_LABEL_STACK);
-	const char *host = why_quote(q, why_host(q, t->node.s));
-	const char *named = stack ? why_quotef(q, "%s_VOLUME", stack) : "VOLUME";
-
-	finding_mend(f,
-	             "stop its clients' writes, copy the files into a named volume, and mount that at exactly this "
-	             "path. Do not scale it to 0 before: that deletes them. If they may be lost, %s",
-	             otherwise);
-	finding_command(f, "meshctl volume backup --node %s %s FILE", host, why_quote(q, volume->value));
-	finding_command(f, "meshctl volume restore --node %s %s FILE", host, named);
-	why_update(q, f, "--mount-add source=VOLUME,target=%s", why_quote(q, volume->key));
+	finding_mend(f, "%s. If the files may be lost, %s", keep, otherwise);
 }
 
 static void tell(struct inquiry *q, const struct md_task *t, const struct str_pair *volume)
@@ -77,7 +70,7 @@ static void tell(struct inquiry *q, const struct md_task *t, const struct str_pa
 	finding_evidence(f, "%s has them in the anonymous volume %s", why_task_name(q, t), volume->value);
 	if (above && above->source && *above->source)
 		finding_evidence(f, "they are not in %s, which is mounted at %s", above->source, above->target);
-	advise(q, f, t, volume);
+	advise(q, f);
 }
 
 void why_assess_anonymous(struct inquiry *q)
@@ -85,7 +78,7 @@ void why_assess_anonymous(struct inquiry *q)
 	CLEAN_STRS struct str_list told = { 0 };
 	TASK_EACH(&q->running, t)
 		LIST_EACH(&t->status.anonymous, const struct str_pair, volume) {
-			if (strs_has(&told, volume->key) || !is_left_behind(q, volume) ||
+			if (strs_has(&told, volume->key) || !is_left_behind(q, t, volume) ||
 			    !strs_has(&why_facts_of(q, t)->written, volume->value))
 				continue;
 

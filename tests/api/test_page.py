@@ -464,7 +464,7 @@ def test_a_new_service_gets_a_volume_and_a_restart_names_files_outside_it(bare: 
     page.go("#/services")
     bare.act("Create a service", f"service create --detach --name db --replicas 1 --label mesh.http.host=db.test --mount source=rows,target=/db {IMAGE}",
              name="db", image=IMAGE, host="db.test", volume="rows", path="/db")
-    lab.meshctl(1, "service", "update", "-d", "--mount-add", "target=/db/data", "--stop-grace-period", "0s", "db")
+    lab.meshctl(1, "service", "update", "-d", "--mount-add", "target=/db/data", "--stop-grace-period", "0s", "--replicas", "2", "db")
     wait_for(lambda: lab.meshctl(1, "exec", "db", "sh", "-c", "grep -q /db/data /proc/mounts && echo 1 >/db/data/rows"), what="the rows", every=0.3)
     for verb in "Restart", "Update", "Roll back":
         page.click(verb, "button")

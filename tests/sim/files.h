@@ -25,7 +25,7 @@ enum data {
 	BY_SLOT,    /* a volume for each replica */
 	COPY_EACH,  /* several replicas with one name */
 	DISPOSABLE, /* one replica with a cache */
-	FROM_IMAGE, /* one replica that sleeps, with an anonymous volume that its image declares */
+	FROM_IMAGE, /* one replica, with an anonymous volume that its image declares */
 };
 enum quality { GOOD, CRASHES, MISSING };
 enum standby { NO_STANDBY, BY_HAND, FAILS_OVER };
@@ -145,7 +145,7 @@ static struct file *draw_replicated(void)
 	f->data = (enum data)below(FROM_IMAGE + 1);
 	bool one = runs_alone(f);
 	f->replicas = one ? 1 : 1 + below(3) + (f->data != BY_SLOT);
-	if (chance(50) || f->data == FROM_IMAGE) {
+	if (chance(50)) {
 		f->min = one || chance(60) ? 0 : 1;
 		f->max = one ? 1 : 4;
 	}

@@ -140,6 +140,7 @@ static const struct wire_volume *copy_on(const struct volume *v, int host)
 	found = (struct wire_volume){ v->name,
 		                      .empty = !v->at[host],
 		                      .anonymous = v->anonymous,
+		                      .written = v->anonymous && v->at[host] && v->stamp[host].generation,
 		                      .created_at = v->id[host],
 		                      .stamp = v->stamp[host],
 		                      .taken_at = v->taken_at[host],
@@ -333,11 +334,14 @@ static void describe_container(const struct program *p, struct md_task_status *s
 		smap_set(&s->anonymous, DATA_PATH, p->volume->name);
 }
 
-/* A node deletes an anonymous volume with the last container that has it, unless the leader has said to keep it. */
+/* A node deletes an anonymous volume with its last container, unless it is kept, or has a generation and data. */
 static void remove_container(const struct program *p)
 {
 	struct machine *mc = p->box->mc;
 	if (!p->prepared || !p->volume || !p->volume->anonymous || is_kept(p))
+		return;
+	const struct md_stamp *stamp = &p->volume->stamp[mc->host];
+	if (stamp->generation && stamp->role != COPY_MOVED && p->volume->at[mc->host])
 		return;
 	EACH_PROGRAM(o)
 	if (o != p && o->volume == p->volume && o->prepared && o->box->mc == mc && !o->box->gone)

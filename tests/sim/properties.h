@@ -296,7 +296,10 @@ static void on_task(const struct md_task *was, const struct md_task *t)
 			     host_of(t->node.s), md_task_state_names.names[t->status.state],
 			     md_task_state_names.names[t->desired_state], t->status.err ? t->status.err : "");
 	member_on_task(p, t);
-	if (p->volume && t->status.state >= MD_TASK_ASSIGNED && (!was || was->status.state < MD_TASK_ASSIGNED))
+	bool gets_node = t->status.state >= MD_TASK_ASSIGNED && (!was || was->status.state < MD_TASK_ASSIGNED);
+	if (gets_node && p->file->data == FROM_IMAGE) /* Its slot may have begun to keep a volume since its creation. */
+		p->volume = anonymous_volume(t);
+	if (gets_node && p->volume)
 		p->forgotten = p->volume->forgotten;
 	if (t->status.state == MD_TASK_COMPLETE && !p->complete_at)
 		p->complete_at = truth.index;

@@ -11,6 +11,7 @@
 #include "control/agent/oci/user.h"
 #include "control/agent/volume/lock.h"
 #include "control/agent/volume/volume_disk.h"
+#include "control/agent/volume/written.h"
 #include "control/helpers/shared/subpath.h"
 
 /* Beside _data: */
@@ -89,10 +90,24 @@ static int fill(const char *dir, const char *rootfs, const struct oci_copy *c, s
 	return staged && !volume_empty(from) ? stage(c->path, from, part, err) : copy_tree(c->path, from, to, err);
 }
 
+static bool is_new_and_anonymous(const char *dir, const struct oci_copy *c)
+{
+	if (!can_stage(dir, c))
+		return false;
+
+	const char *below = c->path + strlen(dir) + 1;
+	CLEAN_FREE char *name = xasprintf("%.*s", (int)strcspn(below, "/"), below);
+	SCH_LOCAL(agent_volume, v);
+	return !volume_read(dir, name, &v) && smap_get(&v.labels, VOLUME_ANONYMOUS) && volume_empty(c->path);
+}
+
 int volume_fill(const char *dir, const char *rootfs, const struct oci_copy *c, struct mesh_err *err)
 {
 	volume_lock(&c->path, 1);
+	bool is_watched = is_new_and_anonymous(dir, c);
 	int rc = fill(dir, rootfs, c, err);
+	if (!rc && is_watched)
+		volume_note_filled(c->path);
 	volume_unlock(&c->path, 1);
 	return rc;
 }

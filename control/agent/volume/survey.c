@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "base/os/clock.h"
+#include "base/spec/anonymous.h"
 #include "base/spec/folders.h"
 #include "control/agent/core/work.h"
 #include "control/agent/volume/binds.h"
@@ -16,6 +17,7 @@
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
+#include "control/agent/volume/written.h"
 #include "control/blocking/remote.h"
 #include "control/image/collect.h"
 #include "control/image/images.h"
@@ -108,6 +110,12 @@ static void describe(struct survey *s, const struct agent_volume *v, struct wire
 	if (volume_kind_of(&v->options) != VOLUME_PLAIN || volume_remote(agent_of(&s->w), v->mountpoint))
 		return;
 	w->empty = !access(v->mountpoint, F_OK) && volume_empty(v->mountpoint);
+	/* The files of its image are no data in an anonymous volume that a service may keep. */
+	if (w->anonymous && !w->empty && (v->stamp.generation || v->restored)) {
+		w->written = volume_is_written(&s->w, v);
+		w->empty = !w->written;
+		w->written_by = xstrdup(v->restored ? smap_get(&v->labels, ANONYMOUS_WRITTEN_BY) : NULL);
+	}
 	if (w->empty)
 		w->size = 0;
 	else

@@ -13,6 +13,7 @@
 #include "control/agent/volume/stamps.h"
 #include "control/agent/volume/volume_keep.h"
 #include "control/agent/volume/volume_options.h"
+#include "control/agent/volume/written.h"
 #include "control/blocking/remote.h"
 #include "control/model/volumes/standby.h"
 #include "control/model/volumes/volumes.h"
@@ -515,7 +516,12 @@ void volumes_forget(const struct atask *t)
 	for (size_t i = 0; i < t->rec.volumes.n; i++) {
 		if (volume_read(t->a->volumes_dir, t->rec.volumes.v[i], &v))
 			continue;
-		if (volume_goes_with(t, &v) && agent_volume_remove(t->a, v.name, false, &err))
+		/* The leader gives a generation to the volumes that a service may keep. */
+		bool may_have_data = v.stamp.generation && v.stamp.role != COPY_MOVED;
+		bool goes = volume_goes_with(t, &v);
+		if (goes && may_have_data)
+			volume_remove_unwritten(t->a, v.name);
+		else if (goes && agent_volume_remove(t->a, v.name, false, &err))
 			log_warn("an anonymous volume stays volume=%s reason=\"%s\"", v.name, err.msg);
 		sch_clear(&agent_volume_schema, &v);
 	}

@@ -58,7 +58,7 @@ void volumes_made(struct agent *a, const struct volume_needs *n);
 void volumes_unmake(const struct atask *t, const struct volume_needs *n);
 /* t has ended: unmounts its volumes that no other running task uses. */
 void volumes_release(const struct atask *t);
-/* t is being deleted: deletes its anonymous volumes, unless docker would keep them. */
+/* t is being deleted: deletes its anonymous volumes, unless docker would keep them, or they are a service's data. */
 void volumes_forget(const struct atask *t);
 /* Deletes the files of removed volumes on a thread. */
 void volumes_sweep_soon(struct agent *a);

@@ -322,7 +322,7 @@ struct pruning {
 	bool all;    /* for old clients, whose prune includes named volumes */
 };
 
-/* One that a sleeping service has kept counts as named, also after the node has left its swarm. */
+/* One that a service has kept counts as named, also after the node has left its swarm. */
 static bool is_anonymous(const struct agent_volume *v)
 {
 	return smap_get(&v->labels, VOLUME_ANONYMOUS) && !v->stamp.services.n &&

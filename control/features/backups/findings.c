@@ -197,7 +197,8 @@ static void of_data(struct inquiry *q)
 			continue;
 
 		waits |= note_restored(q, v->name);
-		if (b && (is_bound || !v->path))
+		bool is_named = !v->path && !(v->copies.n && v->copies.v->anonymous);
+		if (b && (is_bound || is_named))
 			note_volume(q, b, v);
 	}
 

@@ -70,7 +70,12 @@ static int admit_service(const struct admission *a, const struct md_service_spec
                          struct mesh_err *err)
 {
 	const struct md_service next = { .spec = *spec };
-	warn_of_order(a, old, &next);
+	struct md_service with_kept = next;
+	if (old && !md_labels_replaceable(&spec->labels))
+		with_kept.slot_volumes = old->slot_volumes;
+
+	anonymous_tell(a, old, spec);
+	warn_of_order(a, old, &with_kept);
 	warn_of_writers(a, old, &next);
 	status_warn(a->tx, &next, a->warnings);
 	folders_warn(spec, a->warnings);
@@ -181,8 +186,18 @@ static void on_node(struct volumes *v, const struct md_node *was, const struct m
 	if (was && (!is || !was->volumes_known || is->spec.availability == MD_AVAIL_DRAIN))
 		placement_review_all(&v->placement);
 
+	if (was && is && was->description.level != is->description.level)
+		orch_dirty_node(v->placement.orch, is->meta.id);
 	if (was && !is)
 		disk_free(map_del(&v->disks, was->meta.id));
+}
+
+/* Services keep their anonymous volumes once the managers and their node have the level for that. */
+static void on_cluster(struct orch *orch, const struct md_cluster *was, const struct md_cluster *is)
+{
+	if (was && is && was->level != is->level)
+		STORE_EACH(orch->s, STORE_SERVICE, struct md_service, svc)
+			orch_dirty(orch, svc->meta.id);
 }
 
 /* A task that ends before it has started leaves copies in the store that no node will report. */
@@ -236,7 +251,11 @@ static void on_event(struct feature_ctx *c, const struct store_event *ev)
 		break;
 	case STORE_VOLUME:
 		on_volume(v, ev->old, ev->new);
+		anonymous_on_volume(c->orch, ev->old, ev->new);
 		c->orch->retry_waiting = true;
+		break;
+	case STORE_CLUSTER:
+		on_cluster(c->orch, ev->old, ev->new);
 		break;
 	case STORE_NODE:
 		on_node(v, ev->old, ev->new);
@@ -340,9 +359,7 @@ static void after_services(struct feature_ctx *c)
 static void new_task(struct feature_ctx *, const struct md_service *svc, const struct listened *, struct md_task *t)
 {
 	strs_add_all(&t->mounted_files, &svc->mounted_files);
-	for (size_t i = 0; i < svc->slot_volumes.n; i++)
-		if (svc->slot_volumes.v[i].slot == t->slot)
-			smap_set(&t->anonymous, svc->slot_volumes.v[i].target, svc->slot_volumes.v[i].name);
+	anonymous_hand_over(svc, t);
 }
 
 /* ---- placement ---- */
@@ -371,11 +388,13 @@ static bool task_has(struct feature_ctx *c, const struct md_service *svc, const 
 	case TASK_HIDDEN:
 		return mover_hides(&v->mover, t);
 	case TASK_BLOCKED:
+		if (!ID_EMPTY(t->node) && (anonymous_undecided(c->orch, svc, t) || anonymous_lacks(svc, t)))
+			return true;
 		return *t->move || (!ID_EMPTY(t->node) && placement_writer(&v->placement, t));
 	case TASK_OUTLASTS_DRAIN:
 		return *t->move || mover_keeps(&v->mover, t, store_get(c->orch->s, STORE_NODE, t->node.s));
 	case TASK_MISPLACED:
-		return placement_misplaced(c->orch->tx, svc, t);
+		return placement_misplaced(c->orch->tx, svc, t) || (!*t->move && anonymous_lacks(svc, t));
 	case TASK_HAS_DATA:
 		return placement_at_home(c->orch->tx, svc, t);
 	case TASK_BOUND:
@@ -491,6 +510,29 @@ static bool waits_for_writer(struct orch *orch, struct volumes *v, const struct 
 	return true;
 }
 
+static bool waits_for_anonymous(struct orch *orch, const struct md_task *t)
+{
+	const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, t->service.s);
+	if (!svc || !anonymous_undecided(orch, svc, t))
+		return false;
+
+	place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling: a node looks for what the last task has written",
+	           CAUSE_NONE, NULL);
+	return true;
+}
+
+/* A slot may have begun to keep a volume since the task was created. */
+static const struct md_task *with_anonymous(struct orch *orch, const struct md_task *t)
+{
+	const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, t->service.s);
+	if (!svc || !ID_EMPTY(t->node) || !anonymous_lacks(svc, t))
+		return t;
+
+	struct md_task *e = orch_edit_task(orch, t->meta.id);
+	anonymous_hand_over(svc, e);
+	return e;
+}
+
 static void place_near_data(struct orch *orch, struct volumes *v, struct md_task *t)
 {
 	struct volume_wait why = { 0 };
@@ -504,6 +546,10 @@ static void place_near_data(struct orch *orch, struct volumes *v, struct md_task
 static bool place(struct feature_ctx *c, const struct md_task *t)
 {
 	struct orch *orch = c->orch;
+	if (waits_for_anonymous(orch, t))
+		return true;
+
+	t = with_anonymous(orch, t);
 	if (waits_for_restore(orch, t) || waits_for_owner(orch, t))
 		return true;
 	if (waits_for_move(orch, c->data, t) || waits_for_folder(orch, t) || waits_for_external(orch, t))

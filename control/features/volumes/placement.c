@@ -247,7 +247,7 @@ static bool is_mate(const struct store_tx *tx, const struct md_service *s, const
 
 	CLEAN_VOLUME_USES struct md_volume_uses folders = { 0 };
 	volume_add_slot_folders(tx, s, t->slot, &folders);
-	return md_spec_has_volumes(&s->spec.task) || folders.use.n;
+	return md_spec_has_volumes(&s->spec.task) || s->slot_volumes.n || folders.use.n;
 }
 
 bool placement_matters(struct orch *orch, const struct md_task *t)

@@ -97,7 +97,7 @@ struct md_scale {
 	int64_t floor_until; /* ... until then */
 	char *withheld;      /* why it gets no more tasks although its load needs them; NULL: none are withheld */
 };
-/* internal: an anonymous volume of a service that can sleep. The next task of the slot takes it over. */
+/* internal: an anonymous volume that a task has written. The next task of the slot takes it over. */
 struct md_slot_volume {
 	uint64_t slot;
 	char *target, *name;

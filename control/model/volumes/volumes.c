@@ -81,7 +81,8 @@ SCHEMA(SF(1, STR, "service", service, 0),
        SF(2, STR, "stack", stack, 0),
        SF(3, ID, "id", id, 0),
        SF(4, STR, "target", target, 0),
-       SF(5, STR, "source", source, 0));
+       SF(5, STR, "source", source, 0),
+       SF(6, U64, "slot", slot, SCH_SINCE(24)));
 #undef T
 #define T md_volume
 SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
@@ -447,14 +448,56 @@ static void list_uses(const struct md_service_spec *s, const struct owner *o, co
 	}
 }
 
-/* The anonymous volumes that a slot keeps through sleep count like volumes that are named by slot. */
-static void add_slot_volumes(const struct md_service *s, uint64_t slot, struct md_volume_uses *out)
+static bool can_sleep(const struct md_service_spec *s)
 {
-	for (size_t i = 0; i < s->slot_volumes.n; i++) {
-		if (s->slot_volumes.v[i].slot != slot)
+	struct md_autoscale scale;
+	return md_autoscale_of(s, &scale) && !scale.min;
+}
+
+bool md_anonymous_by_slot(const struct md_service_spec *s)
+{
+	return md_is_stateful(&s->labels) || (can_sleep(s) && !md_service_runs_alone(s));
+}
+
+bool md_keeps_anonymous(const struct md_service_spec *s)
+{
+	if (md_service_mode_of(s) != MD_MODE_REPLICATED || md_labels_replaceable(&s->labels))
+		return false;
+	return md_service_runs_alone(s) || md_anonymous_by_slot(s);
+}
+
+bool md_service_keeps(const struct md_service *s, const char *name)
+{
+	LIST_EACH(&s->slot_volumes, const struct md_slot_volume, kept)
+		if (streq(kept->name, name))
+			return true;
+	return false;
+}
+
+bool md_spec_covers(const struct md_task_spec *spec, const char *target)
+{
+	for (size_t i = 0; spec->container && i < spec->container->mounts.n; i++) {
+		const struct md_mount *m = &spec->container->mounts.v[i];
+		bool is_volume = m->type == MD_MOUNT_VOLUME || m->type == MD_MOUNT_UNSET;
+		if (m->target && path_same(m->target, target))
+			return !is_volume || md_mount_is_named(m);
+	}
+	return false;
+}
+
+/* The anonymous volumes that a slot keeps count like named ones. So they bind no longer once the service is scaled up. */
+static void add_slot_volumes(const struct md_service *s, const struct md_task_spec *spec, uint64_t slot,
+                             struct md_volume_uses *out)
+{
+	LIST_EACH(&s->slot_volumes, const struct md_slot_volume, kept) {
+		if (kept->slot != slot || md_spec_covers(spec, kept->target))
 			continue;
-		struct md_volume_use *use = use_named(out, s->slot_volumes.v[i].name);
-		use->own = use->by_slot = use->exclusive = true;
+
+		struct md_volume_use *use = use_named(out, kept->name);
+		use->by_slot = md_anonymous_by_slot(&s->spec);
+		use->own = md_keeps_anonymous(&s->spec);
+		use->affinity = use->own ? MD_AFFINITY_REQUIRED : MD_AFFINITY_PREFERRED;
+		use->exclusive = true;
 	}
 }
 
@@ -462,14 +505,14 @@ void md_volume_uses(const struct md_service *s, uint64_t slot, struct md_volume_
 {
 	const struct owner o = { s->meta.id, s->spec.name, &s->spec.labels };
 	list_uses(&s->spec, &o, s->spec.task.container, slot, out);
-	add_slot_volumes(s, slot, out);
+	add_slot_volumes(s, &s->spec.task, slot, out);
 }
 
 void md_task_volume_uses(const struct md_service *s, const struct md_task *t, struct md_volume_uses *out)
 {
 	const struct owner o = { t->service.s, t->service_name, &t->service_labels };
 	list_uses(&s->spec, &o, t->spec.container, t->slot, out);
-	add_slot_volumes(s, t->slot, out);
+	add_slot_volumes(s, &t->spec, t->slot, out);
 }
 
 static void add_bind_use(const struct md_service_spec *s, const struct owner *o, const struct md_container_spec *c,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   named volumes as managers know them, and which of them bind a task to a node (docs/guides/volumes.md). One stored object
- *         has all copies of a name. Anonymous volumes are in it only if a slot keeps them (md_service.slot_volumes).
+ *         has all copies of a name. Anonymous volumes are in it only if a service may keep them (md_keeps_anonymous).
  * Pure:   no state. Pointers that are returned are borrowed from the arguments.
  */
 #pragma once
@@ -90,7 +90,9 @@ struct md_volume_copy {
 struct md_volume_user {
 	char *service, *stack;
 	service_id id;
-	char *target, *source; /* The source is that of the spec, which may be a template. */
+	char *target,
+		*source; /* The source is that of the spec, which may be a template. An anonymous volume has none. */
+	uint64_t slot;   /* Only the record of an anonymous volume has it. */
 };
 struct md_volume {
 	struct md_meta meta; /* id: md_volume_id() */
@@ -194,6 +196,15 @@ void md_task_volume_uses(const struct md_service *s, const struct md_task *t, st
 void md_add_bind_uses(const struct md_service *s, uint64_t slot, struct md_volume_uses *out);
 void md_task_add_bind_uses(const struct md_service *s, const struct md_task *t, struct md_volume_uses *out);
 void md_volume_uses_fini(struct md_volume_uses *u);
+
+/* Do later tasks of the service get the anonymous volumes that its tasks write, such as those that the image declares? */
+bool md_keeps_anonymous(const struct md_service_spec *s);
+/* Has each of its slots such volumes of its own? That holds for members, and for replicas that can sleep. */
+bool md_anonymous_by_slot(const struct md_service_spec *s);
+/* Does a slot of the service keep the anonymous volume of this name? */
+bool md_service_keeps(const struct md_service *s, const char *name);
+/* Does the spec mount something else than an anonymous volume at the target? */
+bool md_spec_covers(const struct md_task_spec *spec, const char *target);
 
 /* Does the spec mount a named volume? */
 bool md_spec_has_volumes(const struct md_task_spec *spec);

@@ -176,6 +176,7 @@ SCHEMA(SF(1, STR, "Name", name, 0),
        SF(21, BOOL, "Written", written, 0),
        SF(22, STR, "MovedFrom", moved_from, 0),
        SF(24, BOOL, "Linked", linked, 0),
+       SF(25, STR, "written_by", written_by, SCH_INTERNAL),
        SF(23, TIME, "ModifiedAt", modified_at, 0));
 #undef T
 #define T wire_path

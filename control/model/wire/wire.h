@@ -194,7 +194,7 @@ struct wire_loads {
 struct wire_volume { /* see struct md_volume_copy */
 	char *name;
 	bool empty, shared, failover;
-	bool anonymous; /* of a service's task; managers store it only if a slot keeps it */
+	bool anonymous; /* of a service's task; managers store it if a service may keep it, or if it is written */
 	bool missing; /* no command has removed it, and it is not on the disk; only name, deleted and written are set */
 	bool deleted;
 	bool file; /* It is reported as shared too, so that an earlier leader binds no task to it. */
@@ -207,6 +207,7 @@ struct wire_volume { /* see struct md_volume_copy */
 	struct md_pass pass;
 	struct md_passes passes;
 	char *driver;
+	char *written_by; /* A restore has brought this anonymous volume with such a label (base/spec/anonymous.h). */
 };
 /* What a disk has besides the volumes that managers store. */
 enum wire_data_kind : uint32_t { WIRE_CONTAINER, WIRE_LOOSE_VOLUME, WIRE_BIND, WIRE_IMAGE };

@@ -100,7 +100,7 @@ def test_volumes_are_saved_and_restored(managers: Lab, tmp_path: Path) -> None:
     backup(l, "configure", "--repository", str(tmp_path / "missing"), "--env-file", str(repo.env_file))
     assert f"install -d -o 65532 {tmp_path}/missing" in backup(l, "run", rc=1)
     backup(l, "configure", *repo.flags, k=2)
-    assert "anonymous volume" in backup(l, "run", k=2)
+    assert "anonymous volume" not in backup(l, "run", k=2)  # Nothing has written it.
     assert [f for f in repo.files() if "image@" not in f] == ["/bound.tar", "/cluster", "/files.tar", "/rows.tar", "/unused.tar"]
     assert {f.stat().st_uid for f in repo.folder.rglob("*")} == {65532} and PASSWORD not in json.dumps(l.get(1, "/_mesh/backup"))
 

@@ -199,3 +199,25 @@ def test_a_restore_follows_a_renamed_project(fresh_lab: Callable[..., Lab], tmp_
     assert "now has other at /files" in l.meshctl(1, "volume", "restore", "--force", "files", archive, rc=1).stderr
     run_restore("--volume", "other")
     assert (data(l, 1, "other") / "a").read_text() == "saved\n"
+
+
+@pytest.mark.long
+def test_a_removed_stack_gets_its_anonymous_volume_back(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+    """The backup follows the first write at once, and the managers have forgotten the volume when it is restored."""
+    l, repo = fresh_lab(nodes=1, init=False), Restic(tmp_path)
+    form_cluster(l)
+    backup(l, "configure", *repo.flags)
+    (tmp_path / "stack.yml").write_text(json.dumps({"services": {"db": idle(volumes=["/data", "/unwritten"])}}))
+    deploy = "stack", "deploy", "-c", str(tmp_path / "stack.yml"), "shop"
+    l.meshctl(1, *deploy)
+    inside(l, 1, "shop_db", "echo one >/data/rows")
+    assert "left out" not in backup(l, "run")
+
+    l.meshctl(1, "stack", "rm", "shop")
+    wait_for(lambda: not l.get(1, "/containers/json?all=1"), 30, "the containers to go")
+    l.meshctl(1, "volume", "prune", "-af")
+    wait_for(lambda: not l.get(1, "/_mesh/volumes")["Volumes"], 30, "the volumes to go")
+    backup(l, "restore", *repo.flags, "--stack", "shop", "--yes")
+    assert len(arrivals(l, 1)) == 1
+    l.meshctl(1, *deploy)
+    assert inside(l, 1, "shop_db", "cat /data/rows") == "one\n"

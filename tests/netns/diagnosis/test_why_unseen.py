@@ -2,11 +2,9 @@
 """Services whose tasks run and listen, and that are not well all the same. The tests share one node."""
 import json
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
-from advice import obey
 from door import Door
 from meshlab import IMAGE, Lab, wait_for
 
@@ -20,11 +18,12 @@ def one(machine: None) -> Iterator[Any]:
         lab.down()
 
 
-def test_files_that_no_later_task_gets_are_named(one: Any, tmp_path: Path) -> None:
-    """The image declares three volumes: one for its rows, one that has only the image's file, and /tmp."""
+def test_files_that_no_later_task_gets_are_named(one: Any) -> None:
+    """The image declares three volumes: one for its rows, one that has only the image's file, and /tmp. A global service keeps none."""
     one.meshctl(1, "run", "--name", "base", IMAGE, "sh", "-c", "mkdir -p /db/data /defaults && echo a >/defaults/file")
     one.meshctl(1, "commit", "--change", "VOLUME /db/data /defaults /tmp", "base", "db:1")
-    stack = json.dumps({"services": {"db": {"image": "db:1", "command": "sleep 1000", "stop_grace_period": "0s", "volumes": ["rows:/db"]}}, "volumes": {"rows": {}}})
+    stack = json.dumps({"services": {"db": {"image": "db:1", "command": "sleep 1000", "stop_grace_period": "0s", "volumes": ["rows:/db"], "deploy": {"mode": "global"}}},
+                        "volumes": {"rows": {}}})
 
     def deploy(*flags: str) -> str:
         return str(one.meshctl(1, "stack", "deploy", "-d", "--resolve-image", "never", *flags, "-c", "-", "shop", stdin=stack).stderr)
@@ -35,17 +34,9 @@ def test_files_that_no_later_task_gets_are_named(one: Any, tmp_path: Path) -> No
     one.meshctl(1, "exec", "shop_db", "sh", "-c", "test -s /defaults/file && echo 1 >/db/data/rows && echo 1 >/tmp/scratch")
     for said in one.meshctl(1, "why", "--no-connect", "shop_db", rc=1).stdout, deploy("--dry-run"), deploy():
         assert said.count("no later task") == 1 and "the files in /db/data:" in said, said
-    one.meshctl(1, "stack", "rm", "shop")
-
-    one.create("--name", "db", "--no-resolve-image", "--stop-grace-period", "0s", "--mount", "source=above,target=/db", "db:1", "sleep", "1000")
-    one.meshctl(1, "exec", "db", "sh", "-c", "echo 2 >/db/data/rows")
     for command in ("update", "-d", "--label-add=a=b"), ("rollback", "-d"):
-        assert "the files in /db/data:" in one.meshctl(1, "service", *command, "db").stderr
-    obey(one, "db", "anonymous-volume", FILE=str(tmp_path / "rows.tar"), VOLUME="kept")
-    wait_for(lambda: [t for t in one.tasks("db") if t["Status"]["State"] == "running" and len(t["Spec"]["ContainerSpec"]["Mounts"]) == 2], what="the next task")
-    assert one.meshctl(1, "exec", "db", "cat", "/db/data/rows").stdout == "2\n"
-    assert one.get(1, "/_mesh/why/anonymous-volumes?name=db") == []
-    one.meshctl(1, "service", "rm", "db")
+        assert "the files in /db/data:" in one.meshctl(1, "service", *command, "shop_db").stderr
+    one.meshctl(1, "stack", "rm", "shop")
 
 
 # Each host name has its own fault. busybox's nc runs this for every connection.

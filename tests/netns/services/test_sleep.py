@@ -67,7 +67,10 @@ def test_the_volume_of_the_image_and_the_logs_outlast_sleep(lab: Lab) -> None:
     task = woken(lab, "wiki", 1)
     assert lab.node_number(task) == 3 and lab.exec(task, "cat", "/data/starts").stdout == "start\n" * 5
     lab.meshctl(1, "service", "rm", "wiki")
-    wait_for(lambda: not copies() and not any(volume in lab.docker(k, "volume", "ls", "-q").stdout for k in lab.nodes), 30, "the volume to go with its service")
+    wait_for(lambda: "n3 unused" in copies() and not any(lab.docker(k, "ps", "-aq", "-f", f"volume={volume}").stdout for k in lab.nodes), 30, "its tasks to go")
+    for k in lab.nodes:
+        lab.meshctl(k, "volume", "rm", "--force", volume)
+    wait_for(lambda: not copies(), 30, "the volume to go")
     for k in lab.nodes:
         lab.meshctl(k, "image", "rm", WIKI)
 

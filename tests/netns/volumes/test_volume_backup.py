@@ -225,11 +225,11 @@ def test_a_stack_is_saved_and_restored_without_one_of_its_nodes(fresh_lab: Any, 
     on_disk = f"src=mail,dst=/mail,volume-opt=type=none,volume-opt=o=bind,volume-opt=device={disk}"
     l.create("--name", "db", *shop, "--constraint", "node.hostname==n2", "--mount", "src=rows,dst=/data", "--mount", "dst=/data/db", IMAGE)
     l.create("--name", "imap", *shop, "--constraint", "node.hostname==n1", "--mount", on_disk, "--mount", f"type=bind,src={uploads},dst=/up", IMAGE)
-    l.create("--name", "web", *shop, "--mode", "global", "--mount", "src=cache,dst=/cache", IMAGE, n=2)
+    l.create("--name", "web", *shop, "--mode", "global", "--mount", "src=cache,dst=/cache", "--mount", "dst=/scratch", IMAGE, n=2)
     for folder in data(l, 2, "rows"), data(l, 1, "cache"), data(l, 2, "cache"), disk:
         (folder / "a").write_text(str(folder))
     said = l.meshctl(1, "volume", "backup", "--stack", "shop", str(file)).stderr
-    assert "/data/db of service db is left out" in said and f"bind mount {uploads} of service imap is left out" in said
+    assert "/scratch of service web is left out" in said and f"bind mount {uploads} of service imap is left out" in said
     assert said.count("left out") == 2, said
     whole = file.read_bytes()
 

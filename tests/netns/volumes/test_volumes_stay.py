@@ -145,7 +145,7 @@ def test_a_node_that_leaves_keeps_the_volume_of_a_sleeping_service(fresh_lab: An
     [task] = lab.create("--name", "wiki", "-p", "8080:8000", "--label", "mesh.autoscale=0-1", "--stop-signal", "KILL", "--mount", "dst=/data", IMAGE)
     lab.exec(task, "touch", "/data/page")
     lab.meshctl(1, "service", "scale", "wiki=0")
-    wait_for(lambda: [c for v in lab.get(1, "/_mesh/volumes")["Volumes"] for c in v["Copies"] if c["Generation"]], 30, "the volume to be kept")
+    wait_for(lambda: [c for v in lab.get(1, "/_mesh/volumes")["Volumes"] for c in v["Copies"] if c["Bound"]], 30, "the volume to be kept")
     lab.meshctl(1, "volume", "prune", "-af")
     lab.meshctl(1, "swarm", "leave", "--force")
     lab.meshctl(1, "volume", "prune", "-f")

@@ -54,6 +54,9 @@ static void note_task(struct listing *l, const struct md_task *t)
 	for (size_t i = 0; i < uses.use.n; i++)
 		note_user(l, t, uses.use.v[i].name);
 	md_volume_uses_fini(&uses);
+
+	LIST_EACH(&t->status.anonymous, const struct str_pair, mounted)
+		note_user(l, t, mounted->value);
 }
 
 static void listing_open(struct listing *l, const struct map *records)
@@ -273,6 +276,16 @@ static void write_mounts(struct jw *w, const struct md_volume *v)
 	jw_close(w, ']');
 }
 
+static void write_written_by(struct jw *w, const struct md_volume *v)
+{
+	if (!v->users.n || v->users.v->source)
+		return;
+
+	const struct md_volume_user *u = v->users.v;
+	CLEAN_FREE char *text = xasprintf("%s.%llu:%s", u->service, (unsigned long long)u->slot, u->target);
+	jw_kstr(w, "WrittenBy", text);
+}
+
 static void write_volume(struct jw *w, const struct listing *l, const struct md_volume *v, int64_t backup_at)
 {
 	jw_open(w, '{');
@@ -283,6 +296,7 @@ static void write_volume(struct jw *w, const struct listing *l, const struct md_
 		jw_kbool(w, "Unsaved", true);
 	write_stacks(w, v);
 	write_mounts(w, v);
+	write_written_by(w, v);
 	write_status(w, l, v);
 	if (backup_at)
 		jw_ktime(w, "BackupAt", backup_at);

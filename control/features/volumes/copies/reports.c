@@ -338,9 +338,32 @@ static void store_standby(struct md_volume_copy *c, const struct wire_volume *w,
 	md_passes_set(&c->passes, &w->passes);
 }
 
+/* label has the form SERVICE.SLOT:TARGET. Any other is passed over. */
+static void store_restored_user(struct md_volume *v, const char *label)
+{
+	const char *colon = strchr(label, ':');
+	if (!colon || colon[1] != '/' || strlen(colon) >= PATH_MAX)
+		return;
+
+	CLEAN_FREE char *service = xasprintf("%.*s", (int)MIN(colon - label, NAME_LEN_MAX), label);
+	char *dot = strrchr(service, '.');
+	if (!dot)
+		return;
+
+	*dot = '\0';
+	uint64_t slot = strtoull(dot + 1, NULL, 10);
+	if (slot && is_name(service))
+		*LIST_ADD(&v->users) =
+			(struct md_volume_user){ .service = TAKE(service), .target = xstrdup(colon + 1), .slot = slot };
+}
+
 static void store_copy(struct store_tx *tx, const struct wire_volume *w, const struct md_node *n)
 {
 	struct md_volume *v = volume_edit(tx, w->name);
+	bool is_forgotten = !v->copies.n && !v->users.n;
+	if (is_forgotten && w->written_by && store_level(store_tx_base(tx)) >= STORE_LEVEL_DATA)
+		store_restored_user(v, w->written_by);
+
 	const char *former = md_volume_copy_on(v, n->meta.id) ? NULL : former_self(tx, v, w, n);
 	if (former)
 		mesh_id_set(volume_copy_edit(v, former)->node.s, n->meta.id);
@@ -383,7 +406,8 @@ static size_t store_report(struct store_tx *tx, struct report *p, const char *no
 	p->due = INT64_MAX;
 	MAP_FOREACH(&p->volumes, e) {
 		const struct wire_volume *w = e->value;
-		if (w->anonymous && !volume_get(tx, w->name) && !volume_kept_by_slot(store_tx_base(tx), w->name))
+		bool ends_with_task = w->anonymous && !w->written && !volume_get(tx, w->name);
+		if (ends_with_task && !volume_kept_by_slot(store_tx_base(tx), w->name))
 			continue;
 
 		int64_t at = store_time(tx, w, n);
@@ -435,6 +459,9 @@ static bool is_gone(const struct store_tx *tx, const struct md_volume *v, const 
 		return false;
 	if (!c->on_disk && !c->missing && volume_user(s, v->name, c->node.s))
 		return false;
+	/* A task may end before its node has listed its new anonymous volume. */
+	if (c->anonymous && !c->reported && v->users.n && store_get(s, STORE_SERVICE, v->users.v->id.s))
+		return false;
 
 	const struct md_node *n = store_tx_get(tx, STORE_NODE, c->node.s);
 	bool lists_folders = n->volumes_known && v->path;
@@ -453,7 +480,7 @@ static bool is_awaited(const struct store_tx *tx, const struct md_volume *v, con
                        const struct report *p)
 {
 	const struct store *s = store_tx_base(tx);
-	if (!c->created_at || c->shared || c->anonymous || c->accepts)
+	if (!c->created_at || c->shared || c->accepts)
 		return false;
 	if (!c->on_disk)
 		return volume_is_bound(s, c);
@@ -510,18 +537,6 @@ static void trim_services(struct store_tx *tx, const char *volume, size_t copy)
 	names->n = kept;
 }
 
-/* An anonymous volume whose service is gone is an ordinary one again, which a prune takes. */
-static void release_anonymous(struct store_tx *tx, const char *volume, size_t copy)
-{
-	const struct md_volume_copy *c = &volume_get(tx, volume)->copies.v[copy];
-	if (!c->anonymous || !c->services.n || volume_bound_services(store_tx_base(tx), c))
-		return;
-
-	struct md_volume *v = volume_edit(tx, volume);
-	strs_clear(&v->copies.v[copy].services);
-	volume_restamp(tx, v, &v->copies.v[copy]);
-}
-
 /* compared maps the ids of nodes to their struct report. A sweep also looks at the copies on all other nodes. */
 static void drop_gone(struct store_tx *tx, const struct map *compared, bool sweep)
 {
@@ -542,12 +557,10 @@ static void drop_gone(struct store_tx *tx, const struct map *compared, bool swee
 			v = store_tx_get(tx, STORE_VOLUME, stored->meta.id);
 			node_id node = v->copies.v[i].node;
 			const struct report *p = map_get(compared, node.s);
-			if ((p || sweep) && is_gone(tx, v, &v->copies.v[i], p)) {
+			if ((p || sweep) && is_gone(tx, v, &v->copies.v[i], p))
 				drop_or_mark_missing(tx, v, &v->copies.v[i], p);
-			} else if (sweep) {
+			else if (sweep)
 				trim_services(tx, stored->name, i);
-				release_anonymous(tx, stored->name, i);
-			}
 		}
 	}
 }

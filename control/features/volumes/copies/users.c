@@ -94,18 +94,10 @@ void volume_add_stored_task_folders(const struct store *s, const struct md_servi
 
 /* ---- users ---- */
 
-static bool keeps_anonymous(const struct md_service *s, const char *name)
-{
-	LIST_EACH(&s->slot_volumes, const struct md_slot_volume, v)
-		if (streq(v->name, name))
-			return true;
-	return false;
-}
-
 bool volume_kept_by_slot(const struct store *s, const char *name)
 {
 	STORE_EACH(s, STORE_SERVICE, struct md_service, service)
-		if (keeps_anonymous(service, name))
+		if (md_service_keeps(service, name))
 			return true;
 	return false;
 }
@@ -113,7 +105,7 @@ bool volume_kept_by_slot(const struct store *s, const char *name)
 void volume_services(const struct store *s, const char *name, const struct md_node *node, struct volume_services *out)
 {
 	STORE_EACH(s, STORE_SERVICE, struct md_service, service)
-		if (keeps_anonymous(service, name) || md_service_mount(service, node, name))
+		if (md_service_keeps(service, name) || md_service_mount(service, node, name))
 			vec_push(out, service);
 }
 
@@ -195,8 +187,8 @@ const char *volume_tied_service(const struct store *s, const struct md_volume *v
 
 bool volume_needed(const struct store *s, const char *name, const struct md_volume_copy *c)
 {
-	/* A rollback may need a named volume again that the spec has dropped. */
-	if (!c->anonymous && volume_is_bound(s, c))
+	/* A rollback may need a volume again that the spec has dropped. */
+	if (volume_is_bound(s, c))
 		return true;
 
 	const struct md_node *node = store_get(s, STORE_NODE, c->node.s);

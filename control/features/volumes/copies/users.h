@@ -31,7 +31,7 @@ const char *volume_word(const struct store_tx *tx, const char *name);
 
 /* Adds the services whose specs would mount the volume on the node, whether or not they have a task. */
 void volume_services(const struct store *s, const char *name, const struct md_node *node, struct volume_services *out);
-/* Does a slot keep this anonymous volume through sleep? */
+/* Does a slot keep this anonymous volume? */
 bool volume_kept_by_slot(const struct store *s, const char *name);
 /* Returns a task on the node that mounts the volume and has not ended, or NULL. Its service may be gone. */
 const struct md_task *volume_user(const struct store *s, const char *name, const char *node);

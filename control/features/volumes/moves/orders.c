@@ -64,6 +64,9 @@ static bool is_kept(const struct store *s, const struct md_volume *v, const stru
 	bool given_up = c->role == COPY_GIVEN_UP && !c->empty;
 	if (c->refresh_ns || c->role == COPY_DIVERGED || given_up || generations_awaited(s, v, NULL))
 		return true;
+	/* Until an anonymous volume has a generation, its node would delete it with its task. */
+	if (c->anonymous && !c->on_disk && v->users.n)
+		return true;
 
 	if (c->role == COPY_STANDBY && !c->empty && loss_of_copy(&stored, v, c) != COPY_REDUNDANT)
 		return true;

@@ -66,7 +66,7 @@ static bool any_serves(struct orch *orch, const struct md_service *svc)
 static bool is_urgent(struct orch *orch, const struct md_service *svc)
 {
 	return md_service_mode_of(&svc->spec) == MD_MODE_REPLICATED && !md_keeps_data(&svc->spec) &&
-	       !any_serves(orch, svc);
+	       !service_is(svc, SERVICE_BOUND) && !any_serves(orch, svc);
 }
 
 static bool service_gives_up(struct reconcile *rec, const struct md_service *svc, const struct md_node *n)

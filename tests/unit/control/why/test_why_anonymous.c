@@ -24,20 +24,15 @@ static bool is_asked_about(void)
 	return asked;
 }
 
-static void written_files_are_a_warning(void **)
+static void written_files_are_a_warning_until_the_upgrade(void **)
 {
 	web = add_service(1, "web", ABOVE);
 	add_writer("/db/data", "'5f0c'");
 	expect("web", "warning anonymous-volume: no later task will get the files in /db/data",
 	       "volume 5f0c|they are not in rows, which is mounted at /db|");
-	expect("web", "", "mount a tmpfs there|meshctl volume backup --node n1 5f0c FILE|");
+	expect("web", "", "upgrade all managers and this task's node before you change the service");
+	expect("web", "", "mount a tmpfs there");
 	assert_true(is_asked_about());
-
-	anew();
-	smap_set(&(web = add_service(1, "web", ""))->spec.labels, "com.docker.stack.namespace", "shop");
-	add_writer("/tmpl", "'5f0c'");
-	expect("web", "warning anonymous-volume", "mesh.volumes=disposable|");
-	expect("web", "", "restore --node n1 shop_VOLUME FILE|# in the file of stack shop");
 }
 
 static void replicas_are_not_sent_to_one_volume(void **)
@@ -48,6 +43,7 @@ static void replicas_are_not_sent_to_one_volume(void **)
 	add_writer("/data", "'5f0c'");
 	add_writer("/data", "'5f0c'");
 	expect("web", "warning anonymous-volume", "give each task a named volume");
+	expect("web", "", "mesh.volumes=disposable");
 	assert_true(answer.findings.n == 1 && !answer.findings.v[0].commands.n);
 }
 
@@ -86,7 +82,7 @@ static void other_volumes_are_no_alarm(void **)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(written_files_are_a_warning),
+		TEST(written_files_are_a_warning_until_the_upgrade),
 		TEST(replicas_are_not_sent_to_one_volume),
 		TEST(a_change_leaves_the_files_of_its_split_alone),
 		TEST(other_volumes_are_no_alarm),

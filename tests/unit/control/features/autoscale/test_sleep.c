@@ -478,41 +478,7 @@ static void mounts(struct world *w, const char *name)
 	world_run(w);
 }
 
-static void anonymous_volumes_belong_to_the_slot(void **state)
-{
-	struct world *w = *state;
-	struct request file = { .replicas = 1, .failure_action = MD_FAILURE_ROLLBACK };
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c,
-	           c->spec.orchestration.task_history = ((struct opt_i64){ true, 0 }));
-	deploy(w, file);
-	world_run(w);
-	mounts(w, "abc");
-	assert_int_equal(WEB(w)->slot_volumes.n, 0);
-	file.label = "0-3"; /* restarts no task */
-	deploy(w, file);
-	be_idle(w, "web");
-	task_id keeper;
-	mesh_id_set(keeper.s, newest(w)->meta.id);
-
-	file.image = "bad"; /* declares no volume, and fails */
-	deploy(w, file);
-	world_run(w);
-	world_status(w, newest(w)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
-	world_run(w);
-	assert_int_equal(world_running(w, "web", "bb:1"), 1);
-	assert_string_equal(smap_get(&newest(w)->anonymous, "/data"), "abc");
-	assert_non_null(store_get(w->s, STORE_TASK, keeper.s));
-	mounts(w, "abc");
-	assert_null(store_get(w->s, STORE_TASK, keeper.s));
-
-	be_idle(w, "web");
-	file.image = file.label = NULL;
-	deploy(w, file);
-	world_run(w);
-	assert_string_equal(smap_get(&newest(w)->anonymous, "/data"), "abc");
-	assert_int_equal(WEB(w)->slot_volumes.n, 0); /* from now on it is a service like any other */
-}
-
+/* The nodes of this world are of an earlier level, and do not say which volumes are written. */
 static void the_woken_task_goes_to_its_anonymous_volume(void **state)
 {
 	struct world *w = *state;
@@ -554,7 +520,6 @@ int main(void)
 		IN_WORLD(slots_stay_through_sleep),
 		IN_WORLD(a_woken_task_waits_if_it_could_meet_the_last_one),
 		IN_WORLD(a_wake_is_no_restart),
-		IN_WORLD(anonymous_volumes_belong_to_the_slot),
 		IN_WORLD(the_woken_task_goes_to_its_anonymous_volume),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A volume that the image declares is its service's data once a task has written it."""
+import json
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+from meshlab import IMAGE, Lab, wait_for
+
+pytestmark = pytest.mark.any_plane
+
+SHOP = {"image": "db:1", "command": "sleep 1000", "stop_grace_period": "0s", "deploy": {"restart_policy": {"delay": "0s"}, "update_config": {"monitor": "1ms"}}}
+
+
+def make_image(lab: Lab, k: int, tag: str) -> None:
+    """It declares three volumes: one for its rows, one with a file of the image, and /tmp."""
+    lab.meshctl(k, "run", "--name", tag, IMAGE, "sh", "-c", f"mkdir -p /data /app && echo {tag} >/app/code")
+    lab.meshctl(k, "commit", "--change", "VOLUME /data /app /tmp", tag, f"db:{tag}")
+    lab.meshctl(k, "rm", tag)
+
+
+def deploy(lab: Lab, **service: object) -> str:
+    stack = json.dumps({"services": {"db": SHOP | service}})
+    return str(lab.meshctl(1, "stack", "deploy", "-d", "--resolve-image", "never", "-c", "-", "shop", stdin=stack).stderr)
+
+
+def in_task(lab: Lab, script: str) -> str:
+    return str(lab.exec(lab.wait_running("shop_db", 1)[0], "sh", "-c", script).stdout)
+
+
+def replace_task(lab: Lab, how: Callable[[], object]) -> None:
+    old = lab.wait_running("shop_db", 1)[0]["ID"]
+    how()
+    wait_for(lambda: [t for t in lab.running("shop_db") if t["ID"] != old], 60, "the next task")
+
+
+def bound(lab: Lab) -> list[str]:
+    return [v["Name"] for v in lab.get(1, "/_mesh/volumes")["Volumes"] if any(c["Bound"] for c in v["Copies"])]
+
+
+def test_later_tasks_get_the_written_volume_and_the_files_of_their_image(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+    lab = fresh_lab(nodes=1, plane="nft")
+    make_image(lab, 1, "one")
+    make_image(lab, 1, "two")
+    (tmp_path / "conf").write_text("a")
+    conf = [f"{tmp_path}/conf:/app/conf:ro"]
+    deploy(lab, image="db:one", volumes=conf)
+    in_task(lab, "mkdir /app/__pycache__ /app/cache && echo 1 | tee /app/__pycache__/a /app/cache/CACHEDIR.TAG /tmp/a && mkfifo /app/pipe")
+    in_task(lab, "echo row >/data/rows && touch -t 200001010000 /data/rows")
+    container = lab.running("shop_db")[0]["Status"]["ContainerStatus"]["ContainerID"]
+    replace_task(lab, lambda: lab.meshctl(1, "kill", container))
+    assert in_task(lab, "cat /data/rows; ls /tmp") == "row\n"
+    [name] = bound(lab)
+
+    said: list[str] = []
+    replace_task(lab, lambda: said.append(deploy(lab, image="db:two", volumes=conf)))
+    assert "to /data stays for its later tasks, and backups include it" in said[0] and "no later task" not in said[0]
+    assert in_task(lab, "cat /data/rows /app/code") == "row\ntwo\n"
+
+    lab.meshctl(1, "stack", "rm", "shop")
+    wait_for(lambda: lab.meshctl(1, "volume", "ls", "-q").stdout.split() == [name], 30, "the unwritten volumes to go")
+    lab.meshctl(1, "volume", "prune", "-f")
+    assert "backups include" not in deploy(lab, image="db:two")
+    assert in_task(lab, "cat /data/rows") == "row\n"
+
+    # These are the manual's commands that give the volume a name.
+    lab.meshctl(1, "service", "scale", "shop_db=0")
+    lab.meshctl(1, "volume", "backup", name, str(tmp_path / "rows.tar"))
+    lab.meshctl(1, "volume", "restore", "--node", "n1", "rows", str(tmp_path / "rows.tar"))
+    lab.meshctl(1, "service", "update", "--mount-add", "source=rows,target=/data", "--replicas", "1", "shop_db")
+    lab.meshctl(1, "volume", "rm", "--node", "n1", name)
+    assert in_task(lab, "cat /data/rows") == "row\n"
+    wait_for(lambda: bound(lab) == ["rows"], what="the named volume to take its place")
+
+
+@pytest.mark.long
+def test_a_drain_right_after_the_first_write_moves_the_volume(fresh_lab: Callable[..., Lab]) -> None:
+    lab = fresh_lab(nodes=2, plane="nft")
+    deploy(lab, image=IMAGE, volumes=["/data"])
+    here = lab.node_number(lab.wait_running("shop_db", 1)[0])
+    in_task(lab, "echo row >/data/rows")
+    lab.meshctl(1, "node", "update", "--availability", "drain", f"n{here}")
+    wait_for(lambda: [t for t in lab.running("shop_db") if lab.node_number(t) != here], 90, "the task to move")
+    assert in_task(lab, "cat /data/rows") == "row\n"
