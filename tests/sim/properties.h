@@ -286,6 +286,17 @@ static void check_begin(const struct program *p)
 		check_job(p);
 }
 
+/* Is the anonymous volume on a node that was lost before it had reported the first write? */
+static bool is_lost_unwritten(const struct volume *v)
+{
+	const struct md_volume_copy *c = md_volume_current(store_by_name(truth.s, STORE_VOLUME, v->name));
+	if (!c || c->written || c->services.n)
+		return false;
+
+	const struct md_node *n = store_get(truth.s, STORE_NODE, c->node.s);
+	return !n || n->status.state != MD_NODE_READY;
+}
+
 static void on_task(const struct md_task *was, const struct md_task *t)
 {
 	struct program *p = map_get(&real.by_task, t->meta.id);
@@ -306,6 +317,8 @@ static void on_task(const struct md_task *was, const struct md_task *t)
 	bool waits = t->status.err && !(was && was->status.err);
 	reached.waits_for_data += waits && strstr(t->status.err, MD_VOLUME_WAITS);
 	reached.waits_for_folders += waits && strstr(t->status.err, MD_FOLDER_WAITS) && p->volume && p->volume->newest;
+	if (p->file->kept && p->volume != p->file->kept && is_lost_unwritten(p->file->kept))
+		p->file->kept = NULL;
 	if (p->file->data == FROM_IMAGE && !p->file->kept && t->known && md_task_wanted(t) &&
 	    !slot_has_task(p, false)) {
 		p->file->kept = p->volume;
