@@ -58,6 +58,8 @@ struct compose {
 	struct arena arena;
 	struct cv *root;
 	struct str_list warnings;
+	struct str_list refusals; /* The plan must not be deployed, because of these mounts. */
+	bool names_pwd;           /* A file has the variable PWD. */
 	const struct compose_opts *opts;
 	enum dialect dialect; /* of the file that is being loaded */
 	struct cv *contents;  /* {included file: {variable: value}}: what its secrets and configs name as environment */
@@ -72,8 +74,8 @@ struct compose {
 	 * CONTAINER:PATH, or NULL.
 	 */
 	const char *(*written)(void *arg, const json_t *service, const char *target);
-	/* Returns the cluster's answer about these mounts (control/features/volumes/folders/deploy.h), or NULL. The caller owns it. */
-	json_t *(*folders)(void *arg, json_t *mounts);
+	/* Returns the cluster's answer about the mounts (control/features/volumes/folders/deploy.h), or NULL. The caller owns it. */
+	json_t *(*folders)(void *arg, json_t *question);
 	void *deployed_arg;
 };
 

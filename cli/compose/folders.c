@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Gives the bind mounts that may be folders their labels, and the paths at which the cluster has their data. */
+/* Gives the bind mounts that may be folders their labels, and asks the cluster what each mount gets. */
 #include <string.h>
 
 #include "base/core/mem.h"
@@ -44,25 +44,68 @@ static const char *relative_part(const struct plan *p, const char *source)
 	return path_below(source, p->c->opts->workdir) ?: strrchr(source, '/');
 }
 
-/* Returns the cluster's answer for each folder, or NULL. The caller owns it. */
+static bool is_single(const struct cv *service)
+{
+	const struct cv *deploy = cv_get(service, "deploy");
+	const char *replicas = cv_get(deploy, "replicas") ? cv_text(cv_get(deploy, "replicas")) : "1";
+
+	return streq(replicas, "1") && !starts_with(cv_at(deploy, "mode"), "global");
+}
+
+/* An absolute path may lie below $PWD by chance, and stacks may share it. */
+static bool is_exclusive(const struct plan *p, const struct cv *mount)
+{
+	return (mount->flags & CV_RELATIVE) || (p->c->names_pwd && translate_is_own(p->c->opts, mount));
+}
+
+/* Returns the absolute path or the name of the volume that the mount gives, or NULL. */
+static const char *source_of(struct plan *p, const struct cv *mount)
+{
+	const char *source = cv_at(mount, "source");
+
+	if (streq(cv_at(mount, "type"), "bind"))
+		return *source == '/' ? source : NULL;
+	if (streq(cv_at(mount, "type"), "volume") && *source && cv_get(cv_get(p->c->root, "volumes"), source))
+		return plan_name(p, "volumes", source);
+	return NULL;
+}
+
+static void add_to_question(struct plan *p, const char *name, const struct cv *service, const struct cv *mount,
+                            json_t *question)
+{
+	const char *source = source_of(p, mount);
+	const char *volumes = deploy_label(service, "mesh.volumes");
+	const struct cv *constraints = cv_get(cv_get(cv_get(service, "deploy"), "placement"), "constraints");
+	if (!source || !*cv_at(mount, "target"))
+		return;
+
+	json_t *one = json_pack("{s:s,s:s,s:s,s:s,s:b,s:b,s:b,s:b}", "Stack", p->stack, "Service",
+	                        plan_name(p, "services", name), "Target", cv_at(mount, "target"), "Source", source,
+	                        "ReadOnly", is_read_only(mount), "Replaceable",
+	                        streq(volumes, "disposable") || streq(volumes, "shared"), "Exclusive",
+	                        is_exclusive(p, mount), "Single", is_single(service));
+	if (constraints)
+		json_object_set_new(one, "Constraints", json_list(constraints));
+
+	bool is_relative = is_folder(p, service, mount);
+	if (is_relative)
+		json_object_set_new(one, "Relative", json_string(relative_part(p, source)));
+	json_array_append_new(json_object_get(question, is_relative ? "Mounts" : "Others"), one);
+}
+
+/* Returns the cluster's answer for each mount, or NULL. The caller owns it. */
 static json_t *ask_cluster(struct plan *p)
 {
-	JSON_CLEAN mounts = json_array();
+	JSON_CLEAN question = json_pack("{s:[],s:[]}", "Mounts", "Others");
 
 	CV_EACH(services_of(p), service)
-		CV_EACH(cv_get(service->v, "volumes"), it) {
-			const char *source = cv_at(it->v, "source");
-			if (*source == '/' && is_folder(p, service->v, it->v))
-				json_array_append_new(
-					mounts, json_pack("{s:s,s:s,s:s,s:s,s:s,s:b}", "Stack", p->stack, "Service",
-				                          plan_name(p, "services", service->key), "Target",
-				                          cv_at(it->v, "target"), "Source", source, "Relative",
-				                          relative_part(p, source), "ReadOnly", is_read_only(it->v)));
-		}
+		CV_EACH(cv_get(service->v, "volumes"), it)
+			add_to_question(p, service->key, service->v, it->v, question);
 
-	if (!json_array_size(mounts) || !p->c->folders || !plan_keeps_folders(p))
+	bool has_mounts = json_array_size(jo(question, "Mounts")) || json_array_size(jo(question, "Others"));
+	if (!has_mounts || !p->c->folders || !plan_keeps_folders(p))
 		return NULL;
-	return p->c->folders(p->c->deployed_arg, mounts);
+	return p->c->folders(p->c->deployed_arg, question);
 }
 
 static const json_t *answer_for(struct plan *p, const json_t *answers, const char *service, const struct cv *mount)
@@ -93,17 +136,27 @@ static const json_t *kept_around(const json_t *answers, const char *source)
 
 static void tell_kept(struct check *ck, const char *name, const struct cv *mount, const json_t *answer)
 {
+	const char *change = "move the data there, or put other files there";
+
+	if (jb(answer, "Chosen"))
+		change = arena_printf(&ck->c->arena, "meshctl volume forget %s:%s", js(answer, "Service"),
+		                      js(answer, "Target"));
 	warn_at(ck, mount,
 	        "services.%.80s: it keeps its data for %.100s in %.300s on %.64s%s, and does not use %.300s. To change "
-	        "that: meshctl service update --mount-add type=bind,src=%.300s,dst=%.100s %.80s",
+	        "that: %s",
 	        name, js(answer, "Target"), js(answer, "Path"), js(answer, "Hostname"),
-	        jb(answer, "Missing") ? ", which is missing" : "", js(answer, "Source"), js(answer, "Source"),
-	        js(answer, "Target"), js(answer, "Service"));
+	        jb(answer, "Missing") ? ", which is missing" : "", js(answer, "Source"), change);
 }
 
 static void tell(struct plan *p, const char *name, const struct cv *mount, const json_t *answer)
 {
 	struct check ck = { p->c, &p->c->arena };
+
+	if (*js(answer, "Refusal")) {
+		strs_addf(&p->c->refusals, "%s:%d: services.%.80s: %s", mount->file ?: "", mount->line, name,
+		          js(answer, "Refusal"));
+		return;
+	}
 
 	if (has_action(answer, "keep"))
 		tell_kept(&ck, name, mount, answer);
@@ -118,15 +171,10 @@ static void tell(struct plan *p, const char *name, const struct cv *mount, const
 		        name, js(answer, "Path"), js(answer, "Hostname"));
 	if (has_action(answer, "leave"))
 		warn_at(&ck, mount,
-		        "services.%.80s: it goes on with %.300s. Its former folder %.300s on %.64s has changed, but no "
-		        "task was seen to write it; those files stay there",
+		        "services.%.80s: it follows the file to %.300s, as you have chosen. What its tasks have "
+		        "written "
+		        "stays in %.300s on %.64s",
 		        name, js(answer, "Source"), js(answer, "Path"), js(answer, "Hostname"));
-	if (*js(answer, "Rival"))
-		warn_at(&ck, mount,
-		        "services.%.80s: %.64s and %.64s have different files in %.300s. Unless a constraint says "
-		        "otherwise, it goes to %.64s, which has the most",
-		        name, js(answer, "Hostname"), js(answer, "Rival"), js(answer, "Source"),
-		        js(answer, "Hostname"));
 }
 
 /* All mounts of a folder that is kept get its path, also those of readers and of new services. Returns true for those. */
@@ -135,12 +183,14 @@ static bool keep_data(struct plan *p, const json_t *answers, const json_t *own, 
 	struct arena *a = &p->c->arena;
 	const char *source = cv_at(mount, "source");
 	const json_t *kept = has_action(own, "keep") ? own : kept_around(answers, source);
-	if (!kept || has_action(own, "follow"))
+	bool is_relative = translate_is_own(p->c->opts, mount);
+	if (!kept || has_action(own, "follow") || *source != '/')
 		return false;
 
 	const char *path = arena_printf(a, "%s%s", js(kept, "Path"), path_below(source, js(kept, "Source")));
 	cv_set(a, mount, "source", cv_str(a, path, mount));
-	mount->flags |= CV_RELATIVE;
+	if (is_relative)
+		mount->flags |= CV_RELATIVE;
 	return true;
 }
 
@@ -184,7 +234,8 @@ static void tell_parted(struct plan *p, const json_t *answers, const char *name,
 	struct check ck = { p->c, &p->c->arena };
 
 	EACH(one, answers)
-		if (has_action(one, "keep") && path_below(js(one, "Source"), cv_at(mount, "source")) &&
+		if (has_action(one, "keep") && !*js(one, "Refusal") &&
+		    path_below(js(one, "Source"), cv_at(mount, "source")) &&
 		    !streq(js(one, "Service"), plan_name(p, "services", name)))
 			warn_at(&ck, mount, "services.%.80s: %.300s does not have the files that are kept in %.300s",
 			        name, cv_at(mount, "source"), js(one, "Path"));
@@ -207,10 +258,11 @@ static void place_mount(struct plan *p, const json_t *answers, const char *name,
 
 	tell(p, name, mount, own);
 	bool is_kept = own && keep_data(p, answers, own, mount);
-	if (own && !is_kept)
+	if (own && !is_kept && translate_is_own(p->c->opts, mount))
 		tell_parted(p, answers, name, mount);
 
-	bool has_data = is_kept || has_action(own, "follow") || has_action(own, "found") || has_action(own, "leave");
+	bool has_data = is_kept || has_action(own, "follow") || has_action(own, "found") || has_action(own, "leave") ||
+	                has_action(own, "override") || *js(own, "Refusal");
 	if (is_short_form(p, mount) && creates_folder(p, name, mount, has_data))
 		cv_set(a, cv_member(a, mount, "bind"), "create_host_path", cv_bool(a, true, mount));
 }

@@ -419,6 +419,11 @@ static void remember_first(struct loader *l, const struct compose_file *f, const
 		cv_set(l->ck.a, l->trees, clean_path(&l->ck, slash ? slash + 1 : f->name), cv_copy(l->ck.a, tree));
 }
 
+static bool names_pwd(const struct compose_file *f)
+{
+	return memmem(f->text, f->len, "$PWD", strlen("$PWD")) || memmem(f->text, f->len, "${PWD", strlen("${PWD"));
+}
+
 int compose_load(struct compose *c, const struct compose_file *files, size_t n, const struct compose_opts *opts,
                  struct mesh_err *err)
 {
@@ -435,6 +440,7 @@ int compose_load(struct compose *c, const struct compose_file *files, size_t n, 
 		if (rc < 0)
 			return rc;
 		l.only_compose |= only_compose_takes(trees[i]);
+		c->names_pwd |= names_pwd(&files[i]);
 	}
 
 	if (n)
@@ -456,6 +462,7 @@ int compose_load(struct compose *c, const struct compose_file *files, size_t n, 
 void compose_fini(struct compose *c)
 {
 	strs_clear(&c->warnings);
+	strs_clear(&c->refusals);
 	arena_fini(&c->arena);
 	c->root = NULL;
 }

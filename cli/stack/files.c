@@ -399,14 +399,13 @@ static bool keeps_folders(void *arg)
 }
 
 /* A user who may only read gets no answer, and cannot deploy either. */
-static json_t *folders(void *arg, json_t *mounts)
+static json_t *folders(void *arg, json_t *question)
 {
 	struct deployed *d = arg;
-	JSON_CLEAN body = json_pack("{s:O}", "Mounts", mounts);
 	JSON_CLEAN answer = NULL;
 	struct mesh_err err = { 0 };
 
-	int rc = api_post(d->c, body, &answer, &err, "/_mesh/folders");
+	int rc = api_post(d->c, question, &answer, &err, "/_mesh/folders");
 	if (rc && rc != MESH_E_FORBIDDEN && !d->rc) {
 		d->rc = rc;
 		d->err = err;
@@ -423,7 +422,7 @@ static const char *written(void *arg, const json_t *service, const char *target)
 	return d->written;
 }
 
-int stack_files_plan(struct cli *c, struct stack_files *in, const char *stack, json_t **plan, struct mesh_err *err)
+int stack_files_compare(struct cli *c, struct stack_files *in, const char *stack, json_t **plan, struct mesh_err *err)
 {
 	struct deployed d = { .c = c, .stack = stack };
 
@@ -446,6 +445,19 @@ int stack_files_plan(struct cli *c, struct stack_files *in, const char *stack, j
 	if (d.rc < 0 && err)
 		*err = d.err;
 	return d.rc;
+}
+
+int stack_files_plan(struct cli *c, struct stack_files *in, const char *stack, json_t **plan, struct mesh_err *err)
+{
+	const struct str_list *refusals = &in->compose.refusals;
+	int rc = stack_files_compare(c, in, stack, plan, err);
+	if (rc || !refusals->n)
+		return rc;
+
+	/* An error has room for one. */
+	for (size_t i = 0; i + 1 < refusals->n; i++)
+		fprintf(stderr, "%s\n", refusals->v[i]);
+	return mesh_fail(err, MESH_E_INVALID, "%s", refusals->v[refusals->n - 1]);
 }
 
 void stack_print_warnings(struct compose *compose)

@@ -74,6 +74,9 @@ struct stack_files {
 /* compose_plan for a deploy: it may ask the daemon for the services that the stack has now. */
 [[nodiscard]] int stack_files_plan(struct cli *c, struct stack_files *in, const char *stack, json_t **plan,
                                    struct mesh_err *err);
+/* The same for a plan that is only compared. A mount at which a deploy would stop is no error. */
+[[nodiscard]] int stack_files_compare(struct cli *c, struct stack_files *in, const char *stack, json_t **plan,
+                                      struct mesh_err *err);
 void stack_files_fini(struct stack_files *in);
 /* Prints each warning once, to standard error. */
 void stack_print_warnings(struct compose *compose);

@@ -71,7 +71,7 @@ int kept_plan(struct cli *c, const char *stack, const struct kept *k, json_t **p
 	struct stack_files in __attribute__((cleanup(stack_files_fini))) = { 0 };
 	int rc = stack_files_replay(&in, k->source, err);
 
-	return rc ? rc : stack_files_plan(c, &in, stack, plan, err);
+	return rc ? rc : stack_files_compare(c, &in, stack, plan, err);
 }
 
 /* ---- stack file ---- */

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* meshctl volume forget and volume use: the user says which copy a service's next task gets. */
+/* meshctl volume forget and volume use: the user says which copy, or which source of a mount, a next task gets. */
 #include <stdio.h>
+#include <string.h>
 
+#include "base/core/mem.h"
 #include "base/os/clock.h"
 #include "cli/core/api.h"
 #include "cli/core/show.h"
@@ -19,8 +21,33 @@ static int post(struct cli *c, const char *volume, const char *verb, const char 
 	return volume_error_by_path(rc, volume, err);
 }
 
+/* Is the word SERVICE:/TARGET? No volume has a colon in its name, and a folder begins with a slash. */
+static bool is_mount(const char *word)
+{
+	const char *colon = strchr(word, ':');
+	return colon && colon[1] == '/' && strchr(word, '/') == colon + 1;
+}
+
+static int post_answer(struct cli *c, const char *mount, const char *answer, struct mesh_err *err)
+{
+	if (flag_given(c, "from"))
+		return mesh_fail(err, MESH_E_USAGE, "--from is for a volume, and not for SERVICE:/TARGET");
+
+	const char *colon = strchr(mount, ':');
+	CLEAN_FREE char *name = xstrndup(mount, (size_t)(colon - mount));
+	CLEAN_FREE char *service = url_dup(name);
+	CLEAN_FREE char *target = url_dup(colon + 1);
+	int rc = api_post(c, NULL, NULL, err, "/_mesh/folders/answer?service=%s&target=%s&answer=%s", service, target,
+	                  answer);
+	if (!rc)
+		printf("%s\n", mount);
+	return rc;
+}
+
 static int forget_one(struct cli *c, const char *volume, struct mesh_err *err)
 {
+	if (is_mount(volume))
+		return post_answer(c, volume, "follow", err);
 	return post(c, volume, "forget", "", err);
 }
 
@@ -45,6 +72,11 @@ static void tell_loss(const char *volume, const json_t *copy)
 
 static int run_use(struct cli *c, struct mesh_err *err)
 {
+	if (c->nargs != (is_mount(c->args[0]) ? 1 : 2))
+		return mesh_fail(err, MESH_E_USAGE, "volume use takes VOLUME NODE, or SERVICE:/TARGET");
+	if (c->nargs == 1)
+		return post_answer(c, c->args[0], "keep", err);
+
 	JSON_CLEAN copies = volume_copies(c, c->args[0]);
 	int rc = post(c, c->args[0], "use", c->args[1], err);
 	EACH(copy, rc ? NULL : copies)
@@ -59,25 +91,31 @@ static const struct flag flags[] = {
 };
 const struct command sub_volume_forget = {
 	.name = "forget",
-	.usage = "VOLUME [VOLUME...]",
+	.usage = "VOLUME|SERVICE:/TARGET...",
 	.summary = "Let a task that waits for its volume start on an empty one",
-	.more = "No data is deleted. The copies become old, and meshctl volume use goes back to one of them.",
+	.more = "No data is deleted. The copies become old, and meshctl volume use goes back to one of them.\n"
+		"\n"
+		"SERVICE:/TARGET answers a deploy that has stopped: from now on, that mount gets what the file names.",
 	FLAGS(flags),
 	.run = run_forget,
 	.min = 1,
 	.max = -1,
 	.comp = "volume",
-	.example = "  meshctl volume forget shop_rows",
+	.example = "  meshctl volume forget shop_rows\n"
+		   "  meshctl volume forget shop_app:/app",
 };
 const struct command sub_volume_use = {
 	.name = "use",
-	.usage = "VOLUME NODE",
+	.usage = "VOLUME NODE | SERVICE:/TARGET",
 	.summary = "Make a node's copy of a volume, or its standby, the one in use",
-	.more = "No data is copied or deleted. The other copies become old. Scale the volume's services to 0 first.",
+	.more = "No data is copied or deleted. The other copies become old. Scale the volume's services to 0 first.\n"
+		"\n"
+		"SERVICE:/TARGET answers a deploy that has stopped: from now on, that mount keeps its data.",
 	FLAGS(flags),
 	.run = run_use,
-	.min = 2,
+	.min = 1,
 	.max = 2,
 	.comp = "volume",
-	.example = "  meshctl volume use shop_rows n2",
+	.example = "  meshctl volume use shop_rows n2\n"
+		   "  meshctl volume use shop_db:/data",
 };

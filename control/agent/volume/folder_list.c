@@ -153,6 +153,8 @@ void folders_look(const char *dir, const struct str_list *paths, struct wire_vol
 		LIST_EACH(&all, const struct agent_volume, v)
 			if (is_same_directory(v, paths->v[i]))
 				strs_add(&found->same_as, v->path);
+			else if (!streq(v->path, paths->v[i]) && folder_proof_matches(&v->proof, paths->v[i]))
+				strs_add(&found->copy_of, v->path);
 	}
 	sch_list_clear(&agent_volume_schema, &all);
 }

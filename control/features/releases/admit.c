@@ -270,7 +270,9 @@ static void list_changes(const struct release_draft *d, struct batch *out)
 			continue;
 
 		const struct md_planned_service *p = md_planned_service(&d->plan, step->name);
-		const struct batch_item item = { .name = step->name, .spec = p ? &p->spec : NULL };
+		const struct batch_item item = { .name = step->name,
+			                         .spec = p ? &p->spec : NULL,
+			                         .rolls_back = d->release.rollback_of != 0 };
 		vec_push(out, item);
 	}
 }

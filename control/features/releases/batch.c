@@ -125,6 +125,7 @@ static bool admit(const struct stage *st, struct batch_item *item, struct candid
 	char id[MESH_ID_LEN + 1];
 	a.warnings = &item->warnings;
 	a.by_release = true;
+	a.rolls_back = item->rolls_back;
 
 	struct md_idle_labels idle = { 0 };
 	md_idle_labels_of_service(&c->spec, &idle);

@@ -23,6 +23,7 @@ void stage_drop(struct stage *trial);
 struct batch_item {
 	const char *name;
 	const struct md_service_spec *spec; /* The spec is NULL if the service is to be removed. */
+	bool rolls_back;
 	struct str_list errors, warnings;
 	struct str_list notes;       /* These tell the user what meshd has concluded. */
 	struct str_list idle_labels; /* These are the warnings about labels that have no effect. */

@@ -104,7 +104,9 @@ static bool choose_changes(const struct choice *c, struct batch *b)
 		if (blocked || hold_for_job(c, step))
 			all_chosen = false;
 		else
-			vec_push(b, ((struct batch_item){ .name = step->name, .spec = &p->spec }));
+			vec_push(b,
+			         ((struct batch_item){
+					 .name = step->name, .spec = &p->spec, .rolls_back = c->r->rollback_of != 0 }));
 	}
 	return all_chosen;
 }

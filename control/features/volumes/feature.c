@@ -8,6 +8,7 @@
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/copies/reports.h"
 #include "control/features/volumes/external.h"
+#include "control/features/volumes/folders/change.h"
 #include "control/features/volumes/folders/folders.h"
 #include "control/features/volumes/folders/history.h"
 #include "control/features/volumes/folders/missing.h"
@@ -79,22 +80,33 @@ static int admit_service(const struct admission *a, const struct md_service_spec
 	warn_of_writers(a, old, &next);
 	status_warn(a->tx, &next, a->warnings);
 	folders_warn(spec, a->warnings);
-	history_warn(a->store, spec, a->warnings);
 	external_warn(a->store, spec, a->warnings);
 
 	int rc = folders_admit(spec, err);
 	if (rc)
 		return rc;
+	rc = change_admit(a, spec, old, err);
+	if (rc)
+		return rc;
 	return standby_admit(spec, old, err);
 }
 
-/* A stack's file cannot know of the label, so only the owner's own update removes it. */
-static void before_update(const struct admission *, enum spec_origin origin, struct md_service *svc,
+static void before_update(const struct admission *a, enum spec_origin origin, struct md_service *svc,
                           struct md_service_spec *spec)
 {
+	change_keep_data(a, spec, svc);
+
+	/* A stack's file cannot know of the label, so only the owner's own update removes it. */
 	const char *lacks = smap_get(&svc->spec.labels, FOLDER_LACKS_LABEL);
 	if (lacks && origin == SPEC_DEPLOYED)
 		smap_set(&spec->labels, FOLDER_LACKS_LABEL, lacks);
+}
+
+static void admitted(const struct admission *a, enum spec_origin origin, struct md_service *svc,
+                     const struct md_service *)
+{
+	if (origin == SPEC_CREATED)
+		change_keep_data(a, &svc->spec, NULL);
 }
 
 /* ---- following the store and the nodes ---- */
@@ -623,6 +635,7 @@ extern const struct node_hooks volumes_agent, volumes_session;
 const struct feature volumes_feature = {
 	.admit_service = admit_service,
 	.before_update = before_update,
+	.admitted = admitted,
 	.size = sizeof(struct volumes),
 	.open = volumes_open,
 	.close = volumes_close,

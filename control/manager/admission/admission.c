@@ -308,7 +308,9 @@ static int go_back(const struct admission *a, struct md_service *sv, const struc
 {
 	admission_swap_specs(sv);
 	/* The previous spec may name objects that are gone, or ports that another service has by now. */
-	int rc = check_all(a, &sv->spec, old, NULL, err);
+	struct admission back = *a;
+	back.rolls_back = true;
+	int rc = check_all(&back, &sv->spec, old, NULL, err);
 	if (rc)
 		return rc;
 	changed_job(sv, &old->spec, store_tx_now(a->tx));

@@ -20,6 +20,7 @@ struct admission {
 	void *arg;
 	bool by_update; /* the request says whose registry credentials count, as service update does and service scale does not */
 	bool by_release; /* a step of a release makes the change, and no client */
+	bool rolls_back; /* The service returns to a spec that it has had. */
 };
 
 /* A spec without a name gets a random one. id: of the new service. */

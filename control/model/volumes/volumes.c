@@ -76,13 +76,17 @@ SCHEMA(SF(1, ID, "NodeID", node, SCH_ALWAYS),
        SF(47, BOOL, "linked", linked, SCH_INTERNAL),
        SF_LIST(48, "members", members, md_volume_member, SCH_INTERNAL));
 #undef T
+static const char *const answers[] = { "", "keep", "follow" };
+static const struct sch_enum answer_names = { answers, ARRAY_SIZE(answers) };
+
 #define T md_volume_user
 SCHEMA(SF(1, STR, "service", service, 0),
        SF(2, STR, "stack", stack, 0),
        SF(3, ID, "id", id, 0),
        SF(4, STR, "target", target, 0),
        SF(5, STR, "source", source, 0),
-       SF(6, U64, "slot", slot, SCH_SINCE(24)));
+       SF(6, U64, "slot", slot, SCH_SINCE(24)),
+       SF_ENUM(10, "answer", answer, &answer_names, SCH_SINCE(24)));
 #undef T
 #define T md_volume
 SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),

@@ -86,13 +86,21 @@ struct md_volume_copy {
 	struct str_list containers; /* names of the standalone containers that use it */
 	int64_t stored_at;          /* when the leader stored the report */
 };
+/* The owner has said what a mount gets if its file names other data than the service has had. */
+enum md_answer : int {
+	MD_ANSWER_NONE,
+	MD_ANSWER_KEEP,   /* The service keeps its data. */
+	MD_ANSWER_FOLLOW, /* The service gets what the file names. */
+	MD_ANSWER_MAX
+};
 /* A service has had the volume at a target. The record outlives the service. */
 struct md_volume_user {
 	char *service, *stack;
 	service_id id;
-	char *target,
-		*source; /* The source is that of the spec, which may be a template. An anonymous volume has none. */
-	uint64_t slot;   /* Only the record of an anonymous volume has it. */
+	char *target;
+	char *source;  /* It is that of the spec, which may be a template. An anonymous volume has none. */
+	uint64_t slot; /* Only the record of an anonymous volume has it. */
+	enum md_answer answer;
 };
 struct md_volume {
 	struct md_meta meta; /* id: md_volume_id() */

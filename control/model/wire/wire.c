@@ -189,6 +189,7 @@ SCHEMA(SF(1, STR, "Path", path, 0),
        SF(7, BOOL, "File", file, 0),
        SF(8, STRS, "SameAs", same_as, 0),
        SF(9, BOOL, "Absent", absent, 0),
+       SF(14, STRS, "CopyOf", copy_of, 0),
        SF(16, U64, "Digest", digest, 0));
 #undef T
 #define T wire_data

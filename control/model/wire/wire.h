@@ -230,6 +230,7 @@ struct wire_path {
 	int64_t size;  /* These two are of the first files of a large tree. */
 	int64_t modified_at;
 	char *moved_from;        /* The folder of this path is missing, and its data is here. */
+	struct str_list copy_of; /* The data of the folders of these paths is here too, and no older. */
 	struct str_list same_as; /* The folders of these paths are the same directory, by a symbolic link or a mount. */
 	bool absent;             /* A bind mount of the path would fail. */
 	uint64_t digest;         /* Equal files have the same one (folder_digest.h). Version 0.5.0 sends 0. */

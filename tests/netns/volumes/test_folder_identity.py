@@ -103,20 +103,6 @@ def test_releases_that_link_to_one_directory_may_be_pruned(site: Site) -> None:
     assert site.sh("db", "cat /d/rows") == ["r1", "r2"]
 
 
-def test_an_edit_of_the_path_chooses_other_data(site: Site) -> None:
-    deploy(site, "edited", db=service("./db/data:/d", placement=ON_N2))
-    site.sh("db", "echo one >/d/rows")
-    site.on_node(2, site.folder / "edited/data").mkdir()
-    site.on_node(2, site.folder / "edited/data/rows").write_text("chosen")
-
-    # The managers warn once the node has reported the folder's first write.
-    warning, file = f"its data for /d is in {site.folder}/edited/db/data", site.folder / "edited/stack.yml"
-    file.write_text(stack(db=service("./data:/d", placement=ON_N2)))
-    wait_for(lambda: warning in site.ctl("stack", "deploy", "--dry-run", "--resolve-image", "never", "-c", file, "shop"), 20, "the warning")
-    assert warning in deploy(site, "edited", db=service("./data:/d", placement=ON_N2))
-    assert site.sh("db", "cat /d/rows") == ["chosen"]
-
-
 def test_a_task_goes_to_a_node_that_has_its_source(site: Site) -> None:
     for k in site.lab.nodes:
         for place in site.folder, site.on_node(k, site.folder):

@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The question that meshctl asks before a deploy: which paths do the stack's relative mounts stand for? */
+/* The question that meshctl asks before a deploy about the stack's mounts, and the owner's answer if it stops. */
 #include "base/core/mem.h"
+#include "base/os/clock.h"
 #include "control/api/mesh/handlers.h"
 #include "control/features/volumes/api/handlers.h"
 #include "control/features/volumes/folders/deploy.h"
+#include "control/features/volumes/folders/history.h"
 #include "control/model/json.h"
 #include "control/model/wire/wire.h"
 
 #define NODES_MS 5000
+#define OTHERS_MAX 8192
 
 static void answer(struct req *r, const struct store *s, const struct map *records)
 {
@@ -15,7 +18,7 @@ static void answer(struct req *r, const struct store *s, const struct map *recor
 	struct jw w = { 0 };
 
 	api_disks_init(&disks, records);
-	deploy_decide(s, &disks, r->data);
+	deploy_decide(s, &disks, clock_wall_ns(), r->data);
 	api_disks_fini(&disks);
 
 	md_json_write(&w, &deploy_mounts_schema, r->data);
@@ -27,24 +30,51 @@ static bool are_valid(const struct deploy_mounts *all)
 	LIST_EACH(&all->mounts, const struct deploy_mount, m)
 		if (!m->service || !m->target || !m->source || *m->source != '/')
 			return false;
-	return all->mounts.n <= WIRE_PATHS_MAX;
+	LIST_EACH(&all->others, const struct deploy_mount, m)
+		if (!m->service || !m->target || !m->source || m->relative)
+			return false;
+	return all->mounts.n <= WIRE_PATHS_MAX && all->others.n <= OTHERS_MAX;
 }
 
 void api_mesh_folders(struct req *r)
 {
-	const struct deploy_mounts *all = req_decode_data(r, &deploy_mounts_schema);
+	struct deploy_mounts *all = req_decode_data(r, &deploy_mounts_schema);
 	if (!all)
 		return;
 	if (!are_valid(all)) {
-		req_error(r, 400, "expected at most %d mounts, each with Service, Target and an absolute Source",
-		          WIRE_PATHS_MAX);
+		req_error(r, 400,
+		          "expected at most %d Mounts with Service, Target and an absolute Source, and %d Others with "
+		          "Service, Target and Source",
+		          WIRE_PATHS_MAX, OTHERS_MAX);
 		return;
 	}
 
+	LIST_EACH(&all->others, const struct deploy_mount, m)
+		sch_copy(&deploy_mount_schema, LIST_ADD(&all->mounts), m);
+	sch_list_clear(&deploy_mount_schema, &all->others);
+
 	CLEAN_STRS struct str_list paths = { 0 };
-	deploy_questions(r->store, all, &paths);
-	if (paths.n)
+	if (deploy_questions(r->store, all, &paths))
 		api_collect_then(r, NODES_MS, WIRE_VOLUMES_CALL, &paths, answer);
 	else
 		answer(r, r->store, &(struct map){ 0 });
+}
+
+static int keep_answer(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	const char *service = req_query(r, "service");
+	const char *target = req_query(r, "target");
+	const char *word = req_query(r, "answer");
+	bool keeps = streq(word, "keep");
+
+	if (!service || !target || (!keeps && !streq(word, "follow")))
+		return mesh_fail(err, MESH_E_INVALID, "expected service, target, and the answer keep or follow");
+	if (store_level(r->store) < STORE_LEVEL_DATA)
+		return mesh_fail(err, MESH_E_CONFLICT, "the answer cannot be stored until all managers are upgraded");
+	return history_answer(tx, service, target, keeps ? MD_ANSWER_KEEP : MD_ANSWER_FOLLOW, err);
+}
+
+void api_mesh_folders_answer(struct req *r)
+{
+	req_change(r, keep_answer, req_reply_no_content);
 }

@@ -413,6 +413,7 @@ const struct route volumes_routes[] = {
 	{ "GET", "/_mesh/node/frozen", api_mesh_node_frozen, R_READ_ONLY },
 	{ "POST", "/_mesh/node/thaw", api_mesh_node_thaw, 0 },
 	{ "POST", "/_mesh/folders", api_mesh_folders, R_MANAGER },
+	{ "POST", "/_mesh/folders/answer", api_mesh_folders_answer, R_MANAGER },
 	{ "GET", "/_mesh/data", api_mesh_data, R_MANAGER },
 	{ "GET", "/_mesh/volumes/{}/backup", api_volume_backup, R_FRESH | R_BACKUP },
 	{ "POST", "/_mesh/volumes/{}/backup", api_volume_backup_step, 0 },

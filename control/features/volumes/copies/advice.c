@@ -6,6 +6,7 @@
 #include "base/core/mem.h"
 #include "base/os/clock.h"
 #include "base/spec/folders.h"
+#include "control/findings/finding.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/objects/cluster.h"
 #include "control/model/volumes/backup.h"
@@ -91,6 +92,22 @@ static void advise_without_node(struct volume_wait *w, const struct store_tx *tx
 		buf_printf(&w->text, " --from %s", p->from);
 }
 
+/* The answer is of no use for a disk that is not mounted. */
+static void advise_following(struct volume_wait *w, const struct store_tx *tx, const struct md_volume *v)
+{
+	const struct md_volume_copy *c = md_volume_current(v);
+	CLEAN_STRS struct str_list mounts = { 0 };
+	volume_guarded_mounts(store_tx_base(tx), v, &mounts);
+	if (!c || !c->deleted || !mounts.n)
+		return;
+
+	buf_puts(volume_wait_advice(w), "follow the file from now on, as suits code: meshctl volume forget");
+	for (size_t i = 0; i < mounts.n; i++) {
+		CLEAN_FREE char *word = finding_quote(mounts.v[i]);
+		buf_printf(&w->text, " %s", word);
+	}
+}
+
 static struct volume_wait why_folder_missing(const struct store_tx *tx, const struct md_volume *v, const char *host)
 {
 	struct volume_wait w = { 0 };
@@ -100,6 +117,7 @@ static struct volume_wait why_folder_missing(const struct store_tx *tx, const st
 	           v->path, host);
 	buf_puts(volume_wait_advice(&w), "go on: put it back, or deploy from where it is now");
 	(void)advise_backup(&w, tx, v->name);
+	advise_following(&w, tx, v);
 
 	/* Only the owner knows whether the files at the path are a copy of the data. */
 	buf_printf(volume_wait_advice(&w), "go on with what is at that path now: meshctl volume use %s %s", v->path,

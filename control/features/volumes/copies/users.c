@@ -210,3 +210,17 @@ bool volume_is_missed(const struct store *s, const struct md_volume *v, const st
 	volume_services(s, v->name, &any, &services);
 	return services.len > 0;
 }
+
+void volume_guarded_mounts(const struct store *s, const struct md_volume *v, struct str_list *out)
+{
+	LIST_EACH(&v->users, const struct md_volume_user, u) {
+		const struct md_service *svc = store_by_name(s, STORE_SERVICE, u->service);
+		if (!svc || !svc->spec.task.container || u->answer == MD_ANSWER_FOLLOW ||
+		    md_labels_replaceable(&svc->spec.labels))
+			continue;
+
+		LIST_EACH(&svc->spec.task.container->mounts, const struct md_mount, m)
+			if (streq(m->target, u->target) && streq(m->source, u->source) && !m->read_only)
+				strs_addf(out, "%s:%s", u->service, u->target);
+	}
+}

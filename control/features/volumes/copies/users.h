@@ -47,5 +47,7 @@ bool volume_is_bound(const struct store *s, const struct md_volume_copy *c);
 const char *volume_tied_service(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c);
 /* Is the copy missing, other than a folder that was deleted while no service mounts it? */
 bool volume_is_missed(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c);
+/* Adds "SERVICE:TARGET" for each mount that writes the folder, unless it was told to follow its file. */
+void volume_guarded_mounts(const struct store *s, const struct md_volume *v, struct str_list *out);
 /* Is a service bound to the copy, or does a spec name it? */
 bool volume_needed(const struct store *s, const char *name, const struct md_volume_copy *c);

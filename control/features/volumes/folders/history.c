@@ -18,6 +18,32 @@ bool history_has_come_up(const struct md_task *t)
 	       (t->status.state == MD_TASK_RUNNING || t->status.state == MD_TASK_COMPLETE);
 }
 
+static bool is_path(const char *source)
+{
+	return source && *source == '/';
+}
+
+bool history_same_source(const char *a, const char *b)
+{
+	if (is_path(a) && is_path(b))
+		return path_same(a, b);
+	return streq(a ?: "", b ?: "");
+}
+
+const struct md_mount *history_mount_at(const struct md_service_spec *spec, const char *target)
+{
+	if (spec->task.container)
+		LIST_EACH(&spec->task.container->mounts, const struct md_mount, m)
+			if (path_same(m->target, target))
+				return m;
+	return NULL;
+}
+
+static bool is_record_of(const struct md_volume_user *u, const char *service, const char *target)
+{
+	return streq(u->service, service) && path_same(u->target, target);
+}
+
 /* ---- records ---- */
 
 static void drop_user(struct md_volume *v, const struct md_volume_user *user)
@@ -39,12 +65,13 @@ static void drop_oldest_removed(const struct store *s, struct md_volume *v)
 		drop_user(v, oldest);
 }
 
-static void leave_folder(struct store_tx *tx, const struct md_service *svc, const char *name, const char *target)
+static void leave_volume(struct store_tx *tx, const struct md_service *svc, const char *name, const char *target)
 {
 	static const struct md_node any;
 	struct md_volume *v = volume_edit(tx, name);
 	drop_user(v, md_volume_user(v, svc->spec.name, target));
-	if (md_service_mount(svc, &any, name))
+	/* A named volume stays bound, because a rollback may need it again. */
+	if (!v->path || md_service_mount(svc, &any, name))
 		return;
 
 	LIST_EACH(&v->copies, struct md_volume_copy, c) {
@@ -55,15 +82,26 @@ static void leave_folder(struct store_tx *tx, const struct md_service *svc, cons
 	volume_give_up_deleted(tx, name);
 }
 
-/* A target has one source, but a template gives each slot a folder of its own. */
-static void leave_other_folders(struct store_tx *tx, const struct md_service *svc, const struct md_mount *m)
+/* A target has one source, but a template gives each slot a volume of its own. */
+static void leave_other_volumes(struct store_tx *tx, const struct md_service *svc, const struct md_mount *m)
 {
 	STORE_EACH(store_tx_base(tx), STORE_VOLUME, struct md_volume, stored) {
-		const struct md_volume *v = stored->path ? store_tx_get(tx, STORE_VOLUME, stored->meta.id) : NULL;
+		const struct md_volume *v = store_tx_get(tx, STORE_VOLUME, stored->meta.id);
 		const struct md_volume_user *u = md_volume_user(v, svc->spec.name, m->target);
-		if (u && !path_same(u->source, m->source))
-			leave_folder(tx, svc, stored->name, m->target);
+		/* The record of a volume that the image declares has no source, and ends with that volume. */
+		if (u && u->source && !history_same_source(u->source, m->source))
+			leave_volume(tx, svc, stored->name, m->target);
 	}
+}
+
+/* An answer passes to the mount's next source, unless that is of another kind. */
+static enum md_answer inherited_answer(const struct store *s, const struct md_service *svc, const struct md_mount *m)
+{
+	const char *stack = smap_get(&svc->spec.labels, MD_LABEL_STACK);
+	const struct md_volume_user *u = history_last(s, stack, svc->spec.name, m->target).user;
+	if (!u || !u->source || !*u->source || is_path(u->source) != is_path(m->source))
+		return MD_ANSWER_NONE;
+	return u->answer;
 }
 
 static void record(struct store_tx *tx, const struct md_service *svc, const struct md_mount *m, const char *name)
@@ -82,9 +120,10 @@ static void record(struct store_tx *tx, const struct md_service *svc, const stru
 	*added = (struct md_volume_user){ .service = xstrdup(svc->spec.name),
 		                          .stack = xstrdup(stack),
 		                          .target = xstrdup(m->target),
-		                          .source = xstrdup(m->source) };
+		                          .source = xstrdup(m->source),
+		                          .answer = inherited_answer(store_tx_base(tx), svc, m) };
 	mesh_id_set(added->id.s, svc->meta.id);
-	leave_other_folders(tx, svc, m);
+	leave_other_volumes(tx, svc, m);
 }
 
 /* Returns the stored volume that the task has by this mount of its service, or NULL. */
@@ -143,11 +182,26 @@ void history_note(struct reconcile *rec)
 	if (!svc->spec.task.container)
 		return;
 
-	/* A named volume has its name, so only its stack is of interest. */
-	bool of_stack = smap_get(&svc->spec.labels, MD_LABEL_STACK);
 	LIST_EACH(&svc->spec.task.container->mounts, const struct md_mount, m)
-		if (m->source && (m->type == MD_MOUNT_BIND || (of_stack && md_mount_is_named(m))))
+		if (m->source && (m->type == MD_MOUNT_BIND || md_mount_is_named(m)))
 			note_mount(rec->orch->tx, svc, store_tasks_of_service(rec->orch->s, svc->meta.id), m);
+}
+
+int history_answer(struct store_tx *tx, const char *service, const char *target, enum md_answer answer,
+                   struct mesh_err *err)
+{
+	bool found = false;
+	STORE_EACH(store_tx_base(tx), STORE_VOLUME, struct md_volume, v)
+		for (size_t i = 0; i < v->users.n; i++)
+			if (is_record_of(&v->users.v[i], service, target)) {
+				volume_edit(tx, v->name)->users.v[i].answer = answer;
+				found = true;
+			}
+
+	if (!found)
+		return mesh_fail(err, MESH_E_NOT_FOUND, "service %.100s has had no volume or folder at %.300s", service,
+		                 target);
+	return 0;
 }
 
 /* ---- questions ---- */
@@ -158,6 +212,62 @@ static bool has_current_copy(const struct md_volume *v)
 		if (c->role == COPY_CURRENT && (!c->shared || c->file))
 			return true;
 	return false;
+}
+
+static bool may_have_data(const struct md_volume *v)
+{
+	if (v->path)
+		return history_is_written(v);
+
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		if (c->role == COPY_CURRENT && c->reported && !c->empty)
+			return true;
+	return false;
+}
+
+/* Does the spec of the service, which may be NULL, give the record's target this source? */
+static bool is_mounted(const struct md_volume_user *u, const struct md_service *svc)
+{
+	if (!svc)
+		return false;
+
+	const struct md_mount *now = history_mount_at(&svc->spec, u->target);
+	return history_same_source(u->source, now ? now->source : NULL);
+}
+
+/* A target may have several records: one for each slot, and those of earlier named volumes from version 0.5.0. */
+static bool is_better_record(struct last_source a, struct last_source b, const struct md_service *svc)
+{
+	if (!b.user)
+		return true;
+
+	bool a_is_mounted = is_mounted(a.user, svc);
+	bool b_is_mounted = is_mounted(b.user, svc);
+	if (a_is_mounted != b_is_mounted)
+		return a_is_mounted;
+	if (has_current_copy(a.volume) != has_current_copy(b.volume))
+		return has_current_copy(a.volume);
+	if (may_have_data(a.volume) != may_have_data(b.volume))
+		return may_have_data(a.volume);
+	return a.volume->meta.created_at > b.volume->meta.created_at;
+}
+
+struct last_source history_last(const struct store *s, const char *stack, const char *service, const char *target)
+{
+	const struct md_service *svc = store_by_name(s, STORE_SERVICE, service);
+	struct last_source last = { 0 };
+
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
+		LIST_EACH(&v->users, const struct md_volume_user, u) {
+			if (!is_record_of(u, service, target))
+				continue;
+
+			const struct last_source found = { v, u };
+			bool is_own = (svc && streq(u->id.s, svc->meta.id)) || (stack && streq(u->stack, stack));
+			if (is_own && is_better_record(found, last, svc))
+				last = found;
+		}
+	return last;
 }
 
 const struct md_volume *history_folder(const struct store *s, const char *service, const char *target)
@@ -187,22 +297,13 @@ bool history_is_written(const struct md_volume *v)
 	return false;
 }
 
-void history_warn(const struct store *s, const struct md_service_spec *spec, struct str_list *warnings)
+bool history_is_followed(const struct store *s, const struct md_volume *v)
 {
-	if (!spec->task.container || md_labels_replaceable(&spec->labels))
-		return;
+	CLEAN_STRS struct str_list others = { 0 };
+	volume_guarded_mounts(s, v, &others);
 
-	LIST_EACH(&spec->task.container->mounts, const struct md_mount, m) {
-		const struct md_volume *v = md_mount_leaves_files(m) ? history_folder(s, spec->name, m->target) : NULL;
-		if (!history_is_written(v) || path_same(md_volume_user(v, spec->name, m->target)->source, m->source))
-			continue;
-
-		/* The new path may be another link to the same directory. */
-		const struct md_volume_copy *c = md_volume_current(v);
-		if (!c || (!c->missing && !c->linked))
-			strs_addf(warnings,
-			          "its data for %.200s is in %.300s, and its tasks get %.300s instead. The data stays "
-			          "at its path",
-			          m->target, v->path, m->source);
-	}
+	LIST_EACH(&v->users, const struct md_volume_user, u)
+		if (u->answer == MD_ANSWER_FOLLOW && !others.n)
+			return true;
+	return false;
 }

@@ -22,7 +22,8 @@ static bool accept_copy(struct store_tx *tx, const struct md_service *svc, const
 		return true;
 
 	bool is_gone = c->deleted || md_labels_replaceable(&svc->spec.labels);
-	if (!missing_starts_afresh(store_tx_base(tx), v, is_gone))
+	bool follows_file = c->deleted && history_is_followed(store_tx_base(tx), v);
+	if (!follows_file && !missing_starts_afresh(store_tx_base(tx), v, is_gone))
 		return false;
 
 	volume_accept_path(tx, v->name, n->meta.id);

@@ -25,7 +25,7 @@ bool search_is_better(const struct wire_path *a, const struct wire_path *b)
 	return a->same_as.n && !b->same_as.n;
 }
 
-static bool have_same_files(const struct wire_path *a, const struct wire_path *b)
+bool search_have_same_files(const struct wire_path *a, const struct wire_path *b)
 {
 	if (a->digest && b->digest)
 		return a->digest == b->digest;
@@ -130,7 +130,7 @@ static const struct md_node *choose_holder(struct folder_search *x, const struct
 		if (!search_is_better(best, answer)) {
 			holder = n;
 			holders++;
-			differ |= !have_same_files(best, answer);
+			differ |= !search_have_same_files(best, answer);
 		} else if (is_asked(n, t)) {
 			strs_add(&others, n->meta.id);
 		}

@@ -25,5 +25,7 @@ struct folder_search {
 void search_folders(struct folder_search *x, const struct volume_claim *c);
 /* Is the answer a better place for the folder than the other one? Both may be NULL. */
 bool search_is_better(const struct wire_path *a, const struct wire_path *b);
+/* Do two nodes have the same files? One of 0.5.0 tells only their size. */
+bool search_have_same_files(const struct wire_path *a, const struct wire_path *b);
 /* Does one of the two folders lie inside the other? */
 bool search_are_nested(const struct md_volume *a, const struct md_volume *b);

@@ -3,8 +3,6 @@
 #include "tests/support/folder_world.h"
 
 #include "control/features/volumes/external.h"
-#include "control/features/volumes/folders/deploy.h"
-#include "control/features/volumes/folders/history.h"
 
 static void say(struct world *w, const char *node, const struct wire_volumes *disk)
 {
@@ -41,28 +39,6 @@ static void db_on_n1(struct world *w, bool written)
 	lists(w, (struct wire_volume){ .size = 1, .written = written });
 	assert_string_equal(where(w, "db"), "n1");
 }
-
-/* Compares the decision about ./data for a deploy from /q. n2 has said this about /q/data, and n1 that. */
-static void assert_deploy(struct world *w, struct wire_path on_n1, struct wire_path on_n2, const char *want)
-{
-	static const char *const actions[] = { "as given", "keep", "follow", "afresh", "found", "leave" };
-	SCH_LOCAL(deploy_mounts, all);
-	CLEAN_MAP struct map disks = { 0 };
-	on_n1.path = on_n2.path = (char *)"/q/data";
-	struct wire_volumes first = { .paths = { &on_n1, 1 } }, second = { .paths = { &on_n2, 1 } };
-	map_put(&disks, world_node(w, "n1")->meta.id, &first);
-	map_put(&disks, world_node(w, "n2")->meta.id, &second);
-
-	struct deploy_mount *m = LIST_ADD(&all.mounts);
-	*m = (struct deploy_mount){ xstrdup("shop"), xstrdup("db"), xstrdup("/data"), xstrdup("/q/data"),
-		                    xstrdup("/data") };
-	deploy_decide(w->s, &disks, &all);
-
-	CLEAN_FREE char *got = xasprintf("%s %s %s", actions[m->action], m->path ?: "-", m->hostname ?: "-");
-	assert_string_equal(got, want);
-}
-
-static const struct wire_path nothing, files = { .has_files = true, .size = 9 };
 
 static void all_nodes_are_asked_before_a_folder_is_made(void **)
 {
@@ -116,32 +92,6 @@ static void nested_folders_are_placed_together(void **)
 	world_close(&w);
 }
 
-static void written_data_is_kept_or_followed(void **)
-{
-	struct world w;
-	db_on_n1(&w, true);
-	assert_deploy(&w, nothing, nothing, "keep /p/data n1");
-	assert_deploy(&w, files, files, "keep /p/data n1");
-	assert_deploy(&w, (struct wire_path){ .moved_from = (char *)"/p/data" }, files, "follow /p/data n1");
-
-	delete (&w, STORE_SERVICE, "db");
-	run(&w);
-	world_new_leader(&w);
-	assert_deploy(&w, nothing, nothing, "keep /p/data n1");
-	world_close(&w);
-}
-
-static void unwritten_files_follow_the_stack_file(void **)
-{
-	struct world w;
-	db_on_n1(&w, false);
-	assert_deploy(&w, nothing, files, "found /q/data n2");
-
-	/* Without files at the new path, the service would start on an empty folder. */
-	assert_deploy(&w, nothing, nothing, "keep /p/data n1");
-	world_close(&w);
-}
-
 static void a_task_waits_for_a_missing_folder(void **)
 {
 	struct world w;
@@ -150,8 +100,7 @@ static void a_task_waits_for_a_missing_folder(void **)
 	world_update(&w, "db", image2);
 	run(&w);
 	assert_says(where(&w, "db"), "waits for folder /p/data, which is missing from n1");
-	assert_null(strstr(where(&w, "db"), "volume forget"));
-	assert_deploy(&w, nothing, nothing, "keep /p/data n1");
+	assert_null(strstr(where(&w, "db"), "volume forget /p/data"));
 
 	lists(&w, (struct wire_volume){ .size = 1, .written = true });
 	assert_running(&w, "db", "bb:2", 1);
@@ -254,43 +203,6 @@ static void replicas_share_a_new_folder_and_spread_over_checkouts(void **)
 	}
 }
 
-static void only_a_deleted_folder_of_a_removed_service_starts_afresh(void **)
-{
-	struct world w;
-	db_on_n1(&w, true);
-	delete (&w, STORE_SERVICE, "db");
-	run(&w);
-
-	/* Its disk is not mounted. */
-	lists(&w, (struct wire_volume){ .missing = true, .written = true });
-	assert_deploy(&w, nothing, nothing, "keep /p/data n1");
-
-	lists(&w, (struct wire_volume){ .missing = true, .deleted = true, .written = true });
-	assert_deploy(&w, nothing, nothing, "afresh /p/data n1");
-	world_close(&w);
-}
-
-static void elsewhere(struct md_service_spec *s)
-{
-	str_set(&s->task.container->mounts.v[0].source, "/q/data");
-}
-
-static void an_update_to_another_path_is_warned_of(void **)
-{
-	for (size_t written = 0; written <= 1; written++) {
-		struct world w;
-		CLEAN_STRS struct str_list warnings = { 0 };
-		SCH_LOCAL(md_service_spec, spec);
-		db_on_n1(&w, written);
-		sch_copy(&md_service_spec_schema, &spec, &world_service(&w, "db")->spec);
-		history_warn(w.s, &spec, &warnings);
-		elsewhere(&spec);
-		history_warn(w.s, &spec, &warnings);
-		assert_int_equal(warnings.n, written);
-		world_close(&w);
-	}
-}
-
 static void external(struct md_service_spec *s)
 {
 	smap_set(&s->labels, MD_LABEL_STACK, "shop");
@@ -337,16 +249,12 @@ int main(void)
 		cmocka_unit_test(all_nodes_are_asked_before_a_folder_is_made),
 		cmocka_unit_test(a_node_that_is_down_is_not_awaited),
 		cmocka_unit_test(nested_folders_are_placed_together),
-		cmocka_unit_test(written_data_is_kept_or_followed),
-		cmocka_unit_test(unwritten_files_follow_the_stack_file),
 		cmocka_unit_test(a_task_waits_for_a_missing_folder),
 		cmocka_unit_test(no_files_are_chosen_while_a_task_runs_on_others),
 		cmocka_unit_test(the_owner_chooses_among_different_files),
 		cmocka_unit_test(equal_checkouts_hold_up_no_task),
 		cmocka_unit_test(replicas_are_bound_only_by_a_folder_that_was_written),
 		cmocka_unit_test(replicas_share_a_new_folder_and_spread_over_checkouts),
-		cmocka_unit_test(only_a_deleted_folder_of_a_removed_service_starts_afresh),
-		cmocka_unit_test(an_update_to_another_path_is_warned_of),
 		cmocka_unit_test(a_task_waits_for_an_external_volume_that_no_node_has),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
