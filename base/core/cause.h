@@ -103,6 +103,8 @@ enum cause : uint32_t {
 	CAUSE_MACHINE_CRASH,
 	/* The leader refuses a node for its version. */
 	CAUSE_TOO_OLD,
+	/* The leader does not hear a node's daemon, but other nodes reach its machine. */
+	CAUSE_MACHINE_ANSWERS,
 };
 
 /* Our child programs name a cause by a line of their standard error: this, and its number. */

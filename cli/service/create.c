@@ -406,7 +406,8 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	"  mesh.eject=false                        a task that does not answer keeps its share\n"                      \
 	"  mesh.eject.errors=true                  a task that answers with errors gets fewer requests\n"              \
 	"  mesh.stateful=true                      each slot keeps its address and its name\n"                         \
-	"  mesh.stateful.group=NAME                the members of these services stop in turn\n"                       \
+	"  mesh.stateful.group=NAME                only services with this name stop in turn\n"                        \
+	"  mesh.stateful.ports=PORT[,...]|none     a new member is up when it listens on these\n"                      \
 	"  mesh.slots.skip=N[,N...]                a stateful service goes on without these members\n"                 \
 	"  mesh.ready=COMMAND                      only tasks in which it succeeds get new clients\n"                  \
 	"  mesh.ready.interval=1s                  how often that command runs\n"                                      \

@@ -482,6 +482,31 @@ static void assess_away(struct inquiry *q)
 	finding_command(f, "meshctl why %s", why_quote(q, why_host(q, t->node.s)));
 }
 
+/* Returns an earlier task of the slot that its node's daemon has yet to stop, or NULL. */
+static const struct md_task *unstopped_before(const struct inquiry *q, const struct md_task *t)
+{
+	if (t->desired_state != MD_TASK_READY)
+		return NULL;
+
+	TASK_EACH(&q->all, old) {
+		const struct md_node *n = store_get(q->s, STORE_NODE, old->node.s);
+		if (md_task_same_slot(old, t) && !md_task_wanted(old) && !md_task_ended(old) && n && md_node_answers(n))
+			return old;
+	}
+	return NULL;
+}
+
+static void tell_unstopped(struct inquiry *q, const struct md_task *t, const struct md_task *old)
+{
+	const struct md_node *n = store_get(q->s, STORE_NODE, old->node.s);
+	CLEAN_FREE char *reason = md_replace_why(q->service, old, n, store_node_ref(q->s, n->meta.id, NULL));
+	struct finding *f = why_add(q, why_severity_by_tasks(q), FOUND_DOWN,
+	                            "%s waits for the end of the task before it", why_task_name(q, t));
+
+	finding_evidence(f, "%s", reason);
+	finding_mend(f, "bring that node back");
+}
+
 /* Adds a finding and returns true if something holds up the task's start. */
 static bool tell_slow(struct inquiry *q, const struct md_task *t)
 {
@@ -492,6 +517,7 @@ static bool tell_slow(struct inquiry *q, const struct md_task *t)
 	const char *span = why_span(q, waited);
 	bool slow = waited >= SLOW_NS;
 	bool unexplained = slow && !q->failed.len;
+	const struct md_task *unstopped = unstopped_before(q, t);
 	struct finding *f;
 
 	if (slow && t->status.cause == CAUSE_AWAITS_PATH) {
@@ -500,6 +526,8 @@ static bool tell_slow(struct inquiry *q, const struct md_task *t)
 		finding_mend(f, "check the file server or disk behind it");
 	} else if (t->status.cause == CAUSE_AWAITS_MEMBER) {
 		tell_member_waits(q, t);
+	} else if (unstopped) {
+		tell_unstopped(q, t, unstopped);
 	} else if (t->status.cause == CAUSE_AWAITS_PLUGIN) {
 		f = why_add(q, FINDING_WARNING, FOUND_SLOW, "%s is %s", who, t->status.err);
 		finding_mend(f, "read the plugin's log on %s", host);

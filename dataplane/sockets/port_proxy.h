@@ -8,10 +8,8 @@
  */
 #pragma once
 
+#include "dataplane/state/listener.h"
 #include "dataplane/netlink/sockdiag.h"
-
-/* Where mesh-proxy listens. IANA has not assigned this port. */
-#define PORT_PROXY_PORT 12
 
 struct dp_ports VEC(struct dp_port);
 

@@ -31,3 +31,5 @@ bool listener_meets(const char *listener, const struct str_list *addresses, cons
 	})
 
 #define READY_CHOSEN_PORTS 32768 /* from here on the kernel may have chosen a port */
+/* Where mesh-proxy listens. IANA has not assigned this port. */
+#define PORT_PROXY_PORT 12

@@ -23,6 +23,7 @@
 #include "control/agent/volume/volume.h"
 #include "control/helpers/shim/shim.h"
 #include "control/model/labels/timeout.h"
+#include "control/model/labels/stateful.h"
 
 #define SLOW_MS 3000
 
@@ -221,8 +222,9 @@ static void do_signal(struct atask *t)
 static void do_watch_listen(struct atask *t)
 {
 	const struct md_endpoint_spec *e = &t->rec.task.endpoint;
-	/* With a health check, awaited ports only have the data plane look often: the proxy needs the port in time. */
-	bool watched = !tk_gated(&t->sm) || md_is_proxied(&t->rec.task.service_labels);
+	/* With a health check, awaited ports only have the data plane look often: the proxy and the leader need them in time. */
+	const struct str_map *labels = &t->rec.task.service_labels;
+	bool watched = !tk_gated(&t->sm) || md_is_proxied(labels) || md_is_stateful(labels);
 	size_t awaited = t->sm.awaited_ms && watched ? t->rec.task.awaited.n : 0;
 	CLEAN_FREE struct dp_port *ports = xcalloc(e->ports.n + awaited + 1, sizeof(*ports));
 	for (size_t i = 0; i < e->ports.n; i++)

@@ -511,7 +511,7 @@ static void on_waiting(struct api *a, const struct md_task *old, const struct md
 	say_waiting(a, t, why);
 }
 
-/* Each service whose label or restart policy keeps a task on the node gives one event. */
+/* Each service that keeps a task on the node gives one event. */
 void api_on_node_down(struct api *a, const struct store *s, const struct md_node *n)
 {
 	struct store_list l = store_tasks_of_node(s, n->meta.id);
@@ -520,7 +520,8 @@ void api_on_node_down(struct api *a, const struct store *s, const struct md_node
 		const struct md_task *t = l.v[i];
 		const struct md_service *sv = md_task_wanted(t) ? store_get(s, STORE_SERVICE, t->service.s) : NULL;
 		bool final = t->slot && t->spec.restart && t->spec.restart->condition == MD_RESTART_NONE;
-		if (!sv || !(final || md_replace_after(&sv->spec.labels)) || map_put(&said, sv->meta.id, a))
+		bool held = sv && md_node_answers(n) && (md_runs_once(sv) || md_service_bound(sv));
+		if (!sv || !(final || held || md_replace_after(&sv->spec.labels)) || map_put(&said, sv->meta.id, a))
 			continue;
 		CLEAN_FREE char *why = md_replace_why(sv, t, n, store_node_ref(s, n->meta.id, NULL));
 		say_waiting(a, t, why);

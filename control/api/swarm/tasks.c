@@ -99,6 +99,9 @@ static bool is_awaited(const struct store *s, const struct md_task *t)
 	if (!svc || t->status.state != MD_TASK_RUNNING)
 		return false;
 
+	if (member_awaited_port(s, t))
+		return true;
+
 	/* A member that is to go must not stand in for one that is down. */
 	if (t->stop_wait && t->stop_wait->cause == MD_STOP_SCALE && t->stop_wait->reason == MD_WAIT_MEMBER)
 		return count_up(s, svc) <= md_service_wanted(svc);

@@ -184,7 +184,7 @@ static const struct md_task *stops_first(const struct store *s, const struct md_
 		if (o->slot == t->slot && (o->slot || streq(o->node.s, t->node.s)) &&
 		    o->desired_state > MD_TASK_RUNNING && !md_task_ended(o)) {
 			const struct md_node *n = store_get(s, STORE_NODE, o->node.s);
-			if (n && n->status.state != MD_NODE_DOWN)
+			if (n && (n->status.state != MD_NODE_DOWN || md_node_answers(n)))
 				return o;
 		}
 	}
@@ -219,14 +219,20 @@ static void explain(const struct store *s, const struct md_task *t, char *out, s
 	const struct md_task *first = stops_first(s, t);
 	const struct md_scale *scale = scaled_lately(s, t);
 	const struct md_node *n = s && md_task_wanted(t) ? store_get(s, STORE_NODE, t->node.s) : NULL;
+	const struct md_node *before = first ? store_get(s, STORE_NODE, first->node.s) : NULL;
+	if (before && md_node_answers(before))
+		n = before;
 	const struct md_service *sv = n && md_node_absent(n) ? store_get(s, STORE_SERVICE, t->service.s) : NULL;
 	CLEAN_FREE char *absent = sv ? md_replace_why(sv, t, n, store_node_ref(s, n->meta.id, NULL)) : NULL;
 	CLEAN_FREE char *waits = t->stop_wait && md_task_wanted(t) ? md_stop_wait_text(t->stop_wait) : NULL;
+	uint32_t port = s ? member_awaited_port(s, t) : 0;
 	out[0] = '\0';
 	if (absent)
 		snprintf(out, size, "%s", absent);
 	else if (waits)
 		snprintf(out, size, "%s", waits);
+	else if (port)
+		snprintf(out, size, "this member is up when it listens on port %u", port);
 	else if (t->ejected.n && md_task_wanted(t) && !member_lacks_port(t, t->ejected.v))
 		snprintf(out, size, "ejected at port %u: it %s", t->ejected.v->port,
 		         dp_port_fault_text(t->ejected.v->fault));

@@ -203,11 +203,27 @@ static bool step_removing(struct pool *p, struct md_machine *m, struct machine_m
 	return !r || r->error;
 }
 
+/* The orchestrator has given up all other tasks of a node that is down. */
+static char *keep_for_held_task(const struct store *s, const struct md_node *n)
+{
+	struct store_list tasks = store_tasks_of_node(s, n->meta.id);
+	for (size_t i = 0; i < tasks.n && md_node_answers(n); i++) {
+		const struct md_task *t = tasks.v[i];
+		if (!ID_EMPTY(t->service) && md_task_wanted(t))
+			return xasprintf("it answers probes, and may still run a task of service %s", t->service_name);
+	}
+	return NULL;
+}
+
 /* With a time for replacements the user has said that the disk's last answer counts. */
 static char *keep_while_down(struct pool *p, const struct md_node *n, const struct machine_memory *mem)
 {
 	if (mem->gone)
 		return keep_for_data(p->all->orch, n, NULL, DESPITE_NO_ANSWER);
+
+	char *held = keep_for_held_task(p->all->orch->s, n);
+	if (held)
+		return held;
 	return keep_for_data(p->all->orch, n, NULL, p->md->spec.replace_after ? DESPITE_SILENCE : DESPITE_NOTHING);
 }
 

@@ -228,7 +228,7 @@ static char *unrecovered_service(struct orch *orch, const struct md_service *v, 
 	/* A sibling may have taken over as the primary. */
 	uint64_t ready = count_tasks(orch->s, v->meta.id, task_ready);
 	wanted = MIN(wanted, before->ready);
-	if (ready < wanted && !service_has_siblings(orch->s, v))
+	if (ready < wanted && !sibling_may_be_primary(orch->s, v))
 		return xasprintf("service %s, which has %llu of %llu tasks ready", v->spec.name,
 		                 (unsigned long long)ready, (unsigned long long)wanted);
 	return NULL;

@@ -12,7 +12,6 @@
 #include "control/manager/exposure/openings.h"
 #include "control/model/stacks/history.h"
 #include "control/manager/orchestrator/gate/group.h"
-#include "control/model/labels/stateful.h"
 
 void release_draft_fini(struct release_draft *d)
 {
@@ -282,7 +281,7 @@ static void note_groups(const struct store *s, const struct md_release *r, struc
 {
 	LIST_EACH(&r->steps, const struct md_release_step, step) {
 		const struct md_service *svc = stack_service(s, r->stack, step->name);
-		if (!svc || !service_may_have_siblings(svc))
+		if (!svc || !service_may_have_group(svc))
 			continue;
 
 		CLEAN_STRS struct str_list names = { 0 };
@@ -293,12 +292,6 @@ static void note_groups(const struct store *s, const struct md_release *r, struc
 		if (names.n > 1 && streq(names.v[0], svc->spec.name))
 			strs_addf(&verdict_on(verdicts, step->name)->notes,
 			          "%s are one group, whose members stop in turn", buf_str(&list));
-		if (names.n == 1 && md_service_replicas(&svc->spec) == 1 &&
-		    !smap_get(&svc->spec.labels, MD_LABEL_GROUP))
-			strs_addf(&verdict_on(verdicts, step->name)->notes,
-			          "%s is one member in no group, so it waits for no other. If it has peers, give them "
-			          "all the same label " MD_LABEL_GROUP "=NAME",
-			          svc->spec.name);
 	}
 }
 

@@ -113,13 +113,20 @@ static bool is_stalled(const struct judge *j, const struct md_service *svc, cons
 	return idle > 0;
 }
 
-static const char *stall_reason(const struct md_service *svc, const struct rollout *o)
+/* Returns what the tasks or their update wait for, or "". */
+static const char *wait_of(const struct md_service *svc, const struct rollout *o)
 {
 	const char *obstacle = obstacle_of(o);
-	if (*obstacle)
-		return obstacle;
-	if (svc->update_status && svc->update_status->waits_at)
+	if (!*obstacle && svc->update_status && svc->update_status->waits_at)
 		return svc->update_status->message;
+	return obstacle;
+}
+
+static const char *stall_reason(const struct md_service *svc, const struct rollout *o)
+{
+	const char *wait = wait_of(svc, o);
+	if (*wait)
+		return wait;
 	if (o->starting)
 		return "a task is still starting";
 	if (rollout_converged(o))
@@ -132,7 +139,7 @@ static void judge_stall(const struct judge *j, struct md_release_step *step, con
 {
 	int64_t idle = idle_time(j, step->name, svc->spec_version.index, rollout_done(o));
 	if (!is_stalled(j, svc, o, idle)) {
-		set_step(step, MD_STEP_RUNNING, "%s", obstacle_of(o));
+		set_step(step, MD_STEP_RUNNING, "%s", wait_of(svc, o));
 		return;
 	}
 
@@ -223,12 +230,38 @@ static bool tasks_decide(const struct md_release_step *step, const struct md_ser
 	}
 }
 
-static bool is_met(const struct store *s, const struct md_release *r, const struct md_dependency *d)
+/* Has the update of svc not begun, because it waits for a member of the other service? */
+static bool awaits_member_of(const struct store *s, const struct md_service *svc, const char *other)
+{
+	struct store_list tasks = store_tasks_of_service(s, svc->meta.id);
+	bool awaits = false;
+
+	for (size_t i = 0; i < tasks.n; i++) {
+		const struct md_task *t = tasks.v[i];
+		if (t->desired_state != MD_TASK_RUNNING)
+			continue;
+		if (md_task_up_to_date(t, svc))
+			return false;
+
+		const struct md_stop_wait *wait = t->stop_wait;
+		const struct md_task *member =
+			wait && wait->reason == MD_WAIT_MEMBER ? store_get(s, STORE_TASK, wait->awaited.s) : NULL;
+		if (member && streq(member->service_name, other))
+			awaits = true;
+	}
+	return awaits;
+}
+
+static bool is_met(const struct store *s, const struct md_release *r, const struct md_release_step *step,
+                   const struct md_dependency *d)
 {
 	const struct md_release_step *other = md_release_step(r, d->service);
 	const struct md_service *svc = stack_service(s, r->stack, d->service);
 	if (!svc)
 		return false;
+	/* The two would wait for each other, and the step may mend that member. */
+	if (awaits_member_of(s, svc, step->name))
+		return true;
 	if (other && !tasks_decide(other, svc, d->condition))
 		return false;
 
@@ -248,7 +281,7 @@ void release_drop_met_dependencies(const struct store *s, struct md_release *r)
 			continue;
 
 		for (size_t i = step->after.n; i--;)
-			if (is_met(s, r, &step->after.v[i]))
+			if (is_met(s, r, step, &step->after.v[i]))
 				drop_dependency(step, i);
 
 		if (step->after.n) {

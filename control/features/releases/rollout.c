@@ -7,6 +7,7 @@
 #include "base/os/clock.h"
 #include "control/features/releases/history.h"
 #include "control/manager/feature/feature.h"
+#include "control/manager/store/availability.h"
 #include "control/model/labels/cron.h"
 #include "control/model/stacks/release.h"
 #include "control/model/nodes/replace.h"
@@ -66,6 +67,11 @@ static void count_live(struct rollout *o, const struct store *s, const struct md
 	if (t->stop_wait && t->stop_wait->cause == MD_STOP_SCALE) {
 		CLEAN_FREE char *text = md_stop_wait_text(t->stop_wait);
 		snprintf(o->awaited, sizeof(o->awaited), "%s", text);
+	}
+	uint32_t port = member_awaited_port(s, t);
+	if (port && is_current(o, svc, t)) {
+		snprintf(o->awaited, sizeof(o->awaited), "a member does not listen on port %u yet", port);
+		o->starting++;
 	}
 
 	if (!is_current(o, svc, t)) {

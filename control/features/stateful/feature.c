@@ -34,6 +34,9 @@ static int check_companions(const struct md_service_spec *spec, struct mesh_err 
 	if (smap_get(&spec->labels, MD_LABEL_GROUP) && !stateful)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "label " MD_LABEL_GROUP ": means nothing without " MD_LABEL_STATEFUL "=true");
+	if (smap_get(&spec->labels, MD_LABEL_MEMBER_PORTS) && !stateful)
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "label " MD_LABEL_MEMBER_PORTS ": means nothing without " MD_LABEL_STATEFUL "=true");
 	if (smap_get(&spec->labels, MD_LABEL_SKIP) && !numbered)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "label " MD_LABEL_SKIP ": is only for a replicated service with " MD_LABEL_STATEFUL

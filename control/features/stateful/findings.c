@@ -2,6 +2,7 @@
 /* Suggests mesh.stateful, and names members that share a name or a node, have a new address, or wait for their turn to stop. */
 #include "control/features/stateful/names.h"
 #include "control/manager/orchestrator/tasks/apart.h"
+#include "control/manager/store/availability.h"
 #include "control/model/container/tmpl.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/stateful.h"
@@ -57,6 +58,33 @@ static void assess_waits(struct inquiry *q)
 		                            "%s is to stop, but %s", why_task_name(q, t), text);
 		if (stuck)
 			advise_skip(q, f, awaited);
+		return;
+	}
+}
+
+static const char *tcp_ports_of(struct inquiry *q, const struct md_task *t)
+{
+	CLEAN_BUF struct buf list = { 0 };
+	LIST_EACH(&t->status.listens, const struct md_port, p)
+		if (p->protocol == MD_PROTO_TCP)
+			buf_printf(&list, "%s%u", list.len ? "," : "", p->target);
+	return list.len ? why_text(q, "%s", buf_str(&list)) : "none";
+}
+
+/* A task that is still starting has a finding of its own. */
+static void assess_ports(struct inquiry *q)
+{
+	TASK_EACH(&q->running, t) {
+		uint32_t port = member_awaited_port(q->s, t);
+		if (!port)
+			continue;
+
+		struct finding *f = why_add(q, FINDING_WARNING, FOUND_STATEFUL,
+		                            "%s does not listen on port %u, so it is not up, and no other member stops",
+		                            why_task_name(q, t), port);
+		finding_mend(f,
+		             "wait while it starts. If it has started, and no longer uses that port, name its ports");
+		why_update(q, f, "--label-add " MD_LABEL_MEMBER_PORTS "=%s", tcp_ports_of(q, t));
 		return;
 	}
 }
@@ -229,6 +257,7 @@ static void of_service(struct inquiry *q)
 	assess_waits(q);
 	assess_skipped_slots(q);
 	if (md_is_stateful(&q->service->spec.labels)) {
+		assess_ports(q);
 		assess_names(q);
 		assess_crowd(q);
 

@@ -239,6 +239,9 @@ static struct session *session_add(struct disp *d, const struct md_node *n, int6
 	s->is = (struct presence){ .closed = !md_node_absent(n), .heard_at = now };
 	if (md_node_absent(n))
 		s->is.stage = n->status.state == MD_NODE_DOWN ? PRESENCE_DOWN : PRESENCE_AWAY;
+	/* What the last leader knew of the machine holds until the probes say otherwise. */
+	s->is.answers = md_node_answers(n);
+	s->is.answered_at = s->is.answers ? now : 0;
 	s->state = presence_traffic(&s->is);
 	map_put(&d->sessions, n->meta.id, s);
 	return s;

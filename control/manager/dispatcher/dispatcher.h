@@ -69,7 +69,7 @@ bool disp_pending(const struct disp *d);
  * INT64_MAX for none. disp_settled must follow before the next step.
  */
 int64_t disp_step(struct disp *d, struct store_tx *tx, int64_t now_ns);
-/* After disp_step, with its time: calls fn for each node that is absent, or that the store still calls so. */
+/* After disp_step, with its time: calls fn for each node that is absent or missed, or has just come back. */
 void disp_each_absent(const struct disp *d, int64_t now_ns,
                       void (*fn)(void *arg, const char *node, const struct md_absence *a), void *arg);
 /* Does the leader suspect its own network, as of the last step? */

@@ -33,11 +33,12 @@ struct session { /* one for every node of the store, connected or not */
 	node_id node;
 	struct presence is;
 	bool fresh;
-	bool met;           /* it has connected to this leader */
-	bool probed;        /* the other nodes are asked to probe it */
-	bool was_silent;    /* It was missed on its present connection, and its verdicts are not current yet. */
-	bool stored_absent; /* before the last step */
-	unsigned level;     /* of its release, which would refuse a whole message with a kind that it does not know */
+	bool met;                   /* it has connected to this leader */
+	bool probed;                /* the other nodes are asked to probe it */
+	bool was_silent;            /* It was missed on its present connection, and its verdicts are not current yet. */
+	bool missed, missed_before; /* It has no connection, or its heartbeats are missed: at the last two steps. */
+	bool stored_absent;         /* before the last step */
+	unsigned level; /* of its release, which would refuse a whole message with a kind that it does not know */
 	enum world_node state;
 	uint64_t version, acked;
 	uint64_t whole;               /* version of the last part of the last whole state */

@@ -38,6 +38,7 @@ bool presence_probed(struct presence *p, const struct disp_config *c, const node
 		return false;
 	if (answers) {
 		p->reached_until = now + c->suspect_ns;
+		p->answered_at = now;
 		return !p->reached;
 	}
 	if (!ID_EQ(p->missed_by, *by))
@@ -109,6 +110,18 @@ static void weigh_probes(struct presence *p, const struct disp_config *c, const 
 	}
 }
 
+/* By default that is 7 s: a loss of 5 s, the gap before it, and the time for a word of the node's return. */
+static int64_t lasting_ns(const struct disp_config *c)
+{
+	return 2 * c->away_ns;
+}
+
+/* The silence of a machine counts from its last answer, however long its daemon has been silent. */
+static int64_t answers_until(const struct presence *p, const struct disp_config *c)
+{
+	return p->answered_at + (p->unreached ? lasting_ns(c) : c->down_ns);
+}
+
 /* A daemon that closed its connection may be restarting, unless its machine is gone too. */
 static int64_t away_after(const struct presence *p, const struct disp_config *c, int64_t patience)
 {
@@ -137,18 +150,27 @@ int64_t presence_step(struct presence *p, const struct disp_config *c, const str
 	if (!p->left && !presence_missed(p, c, in->now))
 		return p->heard_at + c->suspect_ns;
 	weigh_probes(p, c, in);
+	p->answers = p->reached || (p->answers && in->now < answers_until(p, c));
+	p->unprobed = !p->reached && !p->unreached && in->now < p->heard_at + c->away_ns;
 	p->excused = !p->left && (in->doubts || in->now < p->excused_until || awaits_upgrade(p, in));
 	int64_t away_at = p->heard_at + away_after(p, c, in->patience), down_at = p->heard_at + c->down_ns;
 	reach(p, in->now >= away_at ? PRESENCE_AWAY : PRESENCE_MISSED);
-	/* By default that is 7 s: a loss of 5 s, the gap before it, and the time for a word of the node's return. */
-	int64_t lasts_at = p->heard_at + 2 * c->away_ns;
+	int64_t lasts_at = p->heard_at + lasting_ns(c);
 	p->lasting |= in->now >= lasts_at;
-	p->hurried |= in->patience < 2 * c->away_ns;
+	p->hurried |= in->patience < lasting_ns(c);
 	if (p->left || (in->now >= down_at && !p->excused))
 		reach(p, PRESENCE_DOWN);
 	const int64_t times[] = {
-		away_at,          lasts_at,        down_at,           p->excused_until,
-		p->reached_until, p->missed_until, p->seconded_until, p->refused_until,
+		away_at,
+		lasts_at,
+		down_at,
+		p->excused_until,
+		p->reached_until,
+		p->missed_until,
+		p->seconded_until,
+		p->refused_until,
+		p->answers ? answers_until(p, c) : PRESENCE_NEVER,
+		p->heard_at + c->away_ns,
 	};
 	int64_t next = PRESENCE_NEVER;
 	for (size_t i = 0; i < ARRAY_SIZE(times); i++)
@@ -159,8 +181,10 @@ int64_t presence_step(struct presence *p, const struct disp_config *c, const str
 
 enum world_node presence_traffic(const struct presence *p)
 {
-	if (p->stage == PRESENCE_HEARD || (p->reached && !p->left))
+	if (p->stage == PRESENCE_HEARD || (p->answers && !p->unreached && !p->left))
 		return WORLD_NODE_UP;
+	if (p->answers && !p->left)
+		return WORLD_NODE_SUSPECT;
 	if (p->stage == PRESENCE_DOWN)
 		return WORLD_NODE_DOWN;
 	if (p->closed && !p->unreached)

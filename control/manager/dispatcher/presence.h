@@ -36,8 +36,11 @@ struct presence {
 	int64_t missed_until;   /* that word counts until then */
 	int64_t seconded_until; /* the same for the last such word of another node */
 	bool reached, unreached;
-	bool lasting; /* it is longer than a loss that connections must survive */
-	bool hurried; /* a service asks for new tasks before that */
+	bool answers;        /* Its machine has answered probes, and has not been silent for long since. */
+	int64_t answered_at; /* of the last word that says so */
+	bool unprobed;       /* The first results of the probes may still come. */
+	bool lasting;        /* it is longer than a loss that connections must survive */
+	bool hurried;        /* a service asks for new tasks before that */
 	bool was_unreached, came_back;
 	int64_t excused_until;
 	bool excused;
@@ -76,7 +79,7 @@ bool presence_testify(struct presence *p, const struct disp_config *c, const str
 int64_t presence_judge(struct presence *p, const struct disp_config *c, const struct md_fence *fence, int64_t now);
 /* Gives a missed node time to connect again. */
 void presence_excuse(struct presence *p, const struct disp_config *c, int64_t now);
-/* Updates stage, reached, unreached and excused. Returns when to call it again. */
+/* Updates stage, excused and what follows from the probes. Returns when to call it again. */
 int64_t presence_step(struct presence *p, const struct disp_config *c, const struct presence_now *in);
 enum world_node presence_traffic(const struct presence *p);
 

@@ -5,6 +5,7 @@
 #include "control/manager/dispatcher/dispatcher_int.h"
 #include "control/manager/dispatcher/readiness.h"
 #include "control/manager/feature/feature.h"
+#include "control/manager/store/availability.h"
 #include "control/model/objects/service.h"
 #include "control/model/wire/too_old.h"
 
@@ -50,6 +51,17 @@ static bool has_tasks(const struct disp *d, const struct session *s, int64_t *pa
 	return any;
 }
 
+static bool has_unfinished_task(const struct disp *d, const struct session *s)
+{
+	struct store_list l = store_tasks_of_node(d->store, s->node.s);
+	for (size_t i = 0; i < l.n; i++) {
+		const struct md_task *t = l.v[i];
+		if (!ID_EMPTY(t->service) && !md_task_ended(t))
+			return true;
+	}
+	return false;
+}
+
 /* A node that has never described itself has no level. */
 static bool was_too_old(const struct md_node *n)
 {
@@ -63,13 +75,15 @@ static int64_t liveness(struct disp *d, struct session *s, struct presence_now i
 	/* While the machine answers, its replaced tasks still serve its own clients, and need their replies. */
 	bool probed = presence_missed(&s->is, &d->config, in.now) &&
 	              (has_tasks(d, s, s->is.stage < PRESENCE_AWAY ? &in.patience : NULL) || n->fence.volumes.n ||
-	               s->is.reached);
+	               s->is.answers || (s->is.stage < PRESENCE_DOWN && has_unfinished_task(d, s)));
 	if (probed != s->probed)
 		disp_mark(d, 'N', s->node.s, NULL);
 	s->probed = probed;
 	in.too_old = was_too_old(n);
 	in.drains = n->spec.availability == MD_AVAIL_DRAIN;
 	int64_t next = presence_step(&s->is, &d->config, &in);
+	s->missed_before = s->missed;
+	s->missed = s->is.heard_at != PRESENCE_NEVER && (!s->is.connected || s->is.stage != PRESENCE_HEARD);
 	int64_t judged_at = probed ? presence_judge(&s->is, &d->config, &n->fence, in.now) : PRESENCE_NEVER;
 	disp_set_state(d, s, presence_traffic(&s->is));
 	readiness_follow_node(d, s);
@@ -80,9 +94,11 @@ static enum cause cause_of(const struct session *s, const struct md_node *n, int
 {
 	if (s->is.refused)
 		return CAUSE_TOO_OLD;
-	if (state != MD_NODE_DISCONNECTED)
-		return CAUSE_OTHER;
-	return was_too_old(n) && s->is.reached ? CAUSE_TOO_OLD : CAUSE_NO_HEARTBEAT;
+	if (state == MD_NODE_DISCONNECTED && was_too_old(n) && s->is.reached)
+		return CAUSE_TOO_OLD;
+	if (state != MD_NODE_READY && s->is.answers && !s->is.left)
+		return CAUSE_MACHINE_ANSWERS;
+	return state == MD_NODE_DISCONNECTED ? CAUSE_NO_HEARTBEAT : CAUSE_OTHER;
 }
 
 /* The message of a node's status, for a state. Caller frees. */
@@ -127,10 +143,13 @@ static void write_node(const struct disp *d, struct session *s, struct store_tx 
 	if (s->is.heard_at == PRESENCE_NEVER)
 		want = n->status.state; /* joined, but never connected: its state stays as created */
 	/* A message of others, such as why the node was demoted, stays while its state does. */
-	bool ours = n->status.cause == CAUSE_NO_HEARTBEAT || n->status.cause == CAUSE_TOO_OLD;
+	enum cause cause = cause_of(s, n, want);
+	bool ours = n->status.cause == CAUSE_NO_HEARTBEAT || n->status.cause == CAUSE_TOO_OLD ||
+	            n->status.cause == CAUSE_MACHINE_ANSWERS || cause == CAUSE_MACHINE_ANSWERS;
 	CLEAN_FREE char *message = want != n->status.state || ours || s->is.refused ? message_of(d, s, n, want) : NULL;
 	/* Fields that managers decide stay; the node's address, state and description are replaced. */
-	bool news = want != n->status.state || (message && !streq(message, n->status.message)) ||
+	bool news = want != n->status.state ||
+	            (message && (cause != n->status.cause || !streq(message, n->status.message))) ||
 	            (s->addr && !streq(s->addr, n->status.addr)) ||
 	            (s->desc && !sch_equal(&md_node_description_schema, s->desc, &n->description));
 	if (!news && !(n->unheard && s->met))
@@ -141,7 +160,7 @@ static void write_node(const struct disp *d, struct session *s, struct store_tx 
 	e->unheard &= !s->met;
 	if (message) {
 		str_set(&e->status.message, message);
-		e->status.cause = cause_of(s, n, want);
+		e->status.cause = cause;
 	}
 	e->status.state = want;
 	if (s->addr)
@@ -262,7 +281,7 @@ static bool is_known(const struct disp *d, const struct md_task *t)
 		if (!item || !item->serves || !acknowledged(d, key))
 			return false;
 	}
-	return !holds_update_up(d, t);
+	return !holds_update_up(d, t) && !member_awaited_port(d->store, t);
 }
 
 bool disp_pending(const struct disp *d)
@@ -310,10 +329,18 @@ void disp_each_absent(const struct disp *d, int64_t now,
 		const struct presence *p = &s->is;
 		if (p->stage >= PRESENCE_AWAY && p->heard_at != PRESENCE_NEVER)
 			fn(arg, s->node.s,
-			   &(struct md_absence){ now - p->heard_at, p->unreached && p->lasting, p->excused, p->left,
-			                         s->probed ? p->gone_ns : 0 });
-		else if (s->stored_absent)
-			fn(arg, s->node.s, &(struct md_absence){ .excused = true }); /* it has just come back */
+			   &(struct md_absence){ .silent_ns = now - p->heard_at,
+			                         .unreached = p->unreached && p->lasting,
+			                         .excused = p->excused,
+			                         .left = p->left,
+			                         .gone_ns = s->probed ? p->gone_ns : 0,
+			                         .missed = true,
+			                         .answers = p->answers,
+			                         .unprobed = p->unprobed });
+		else if (s->stored_absent || s->missed ||
+		         s->missed_before) /* It is not absent yet, or has just come back. */
+			fn(arg, s->node.s,
+			   &(struct md_absence){ .excused = true, .missed = s->missed, .answers = !s->missed });
 	}
 }
 

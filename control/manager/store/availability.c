@@ -5,6 +5,8 @@
 #include "control/model/labels/ready.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/labels/stateful.h"
+#include "control/model/objects/service.h"
+#include "dataplane/state/listener.h"
 
 bool member_lacks_port(const struct md_task *t, const struct dp_port_state *p)
 {
@@ -15,6 +17,47 @@ bool member_lacks_port(const struct md_task *t, const struct dp_port_state *p)
 		if (other->target != p->port && md_status_answers(&t->status, other->target))
 			return true;
 	return false;
+}
+
+/* A port that the kernel may have chosen is another one in each task. */
+static bool listens_on(const struct md_task *t, int protocol, uint32_t port)
+{
+	LIST_EACH(&t->status.listens, const struct md_port, p)
+		if (port >= READY_CHOSEN_PORTS || (p->protocol == protocol && p->target == port))
+			return true;
+	return false;
+}
+
+/* A UDP socket may be that of a client, so it counts only for a program without TCP ports. */
+static uint32_t lacks_awaited(const struct md_task *t)
+{
+	int protocol = MD_PROTO_UDP;
+	LIST_EACH(&t->awaited, const struct md_port, p)
+		if (p->protocol == MD_PROTO_TCP && p->target)
+			protocol = MD_PROTO_TCP;
+
+	LIST_EACH(&t->awaited, const struct md_port, p)
+		if (p->protocol == protocol && p->target && !listens_on(t, protocol, p->target))
+			return p->target;
+	return 0;
+}
+
+/* Nodes report the ports only of tasks on the cluster's networks. */
+uint32_t member_awaited_port(const struct store *s, const struct md_task *t)
+{
+	bool starts = !t->known && md_task_wanted(t) && t->status.state >= MD_TASK_STARTING;
+	if (!starts || !t->attachments.n || !md_is_stateful(&t->service_labels))
+		return 0;
+
+	const struct md_service *svc = store_get(s, STORE_SERVICE, t->service.s);
+	struct md_member_ports named;
+	if (!svc || !md_member_ports_parse(smap_get(&svc->spec.labels, MD_LABEL_MEMBER_PORTS), &named))
+		return lacks_awaited(t);
+
+	for (size_t i = 0; i < named.n; i++)
+		if (!listens_on(t, MD_PROTO_TCP, named.v[i]))
+			return named.v[i];
+	return 0;
 }
 
 const struct dp_port_state *task_ejected(const struct md_task *t)

@@ -8,6 +8,8 @@
 
 /* Does a member refuse clients at this port and answer at another? Such a port may belong to its leader. */
 bool member_lacks_port(const struct md_task *t, const struct dp_port_state *p);
+/* Returns a port on which a member that has started must listen before it is up, or 0. */
+uint32_t member_awaited_port(const struct store *s, const struct md_task *t);
 /* The port at which the task has failed and is ejected, or NULL. A short stall, and a standby without its port, have not failed. */
 const struct dp_port_state *task_ejected(const struct md_task *t);
 

@@ -431,6 +431,16 @@ static int on_skip(const char *, const char *value, struct md_labels *, struct m
 	return md_skip_validate(value, err);
 }
 
+static int on_member_ports(const char *label, const char *value, struct md_labels *, struct mesh_err *err)
+{
+	struct md_member_ports ports;
+	if (md_member_ports_parse(value, &ports))
+		return 0;
+	return mesh_fail(err, MESH_E_INVALID,
+	                 "label %s: '%.100s' is neither none nor a list of at most %d TCP ports, such as 2379,2380",
+	                 label, value, MD_MEMBER_PORTS_MAX);
+}
+
 static int on_name(const char *label, const char *value, struct md_labels *, struct mesh_err *err)
 {
 	static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-";
@@ -531,6 +541,7 @@ static const struct {
 	{ FOLDER_LACKS_LABEL, on_group },
 	{ MD_LABEL_STATEFUL, on_boolean },
 	{ MD_LABEL_GROUP, on_name },
+	{ MD_LABEL_MEMBER_PORTS, on_member_ports },
 	{ MD_LABEL_SKIP, on_skip },
 	{ MD_LABEL_READY, on_group },
 	{ MD_LABEL_READY_INTERVAL, on_group },

@@ -3,7 +3,9 @@
 
 #include "base/os/clock.h"
 #include "base/core/mem.h"
+#include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
+#include "control/model/labels/stateful.h"
 #include "control/model/objects/service.h"
 #include "control/model/volumes/volumes.h"
 
@@ -28,12 +30,47 @@ bool md_keeps_data(const struct md_service_spec *s)
 	return false;
 }
 
+/* A service that may be scaled out at any moment is made for several tasks. */
+static bool is_single(const struct md_service *s)
+{
+	if (md_service_mode_of(&s->spec) != MD_MODE_REPLICATED || md_service_replicas(&s->spec) > 1)
+		return false;
+
+	struct md_labels l;
+	bool scales_out = !md_labels_parse(&s->spec.labels, &l, NULL) && l.autoscale.max > 1;
+	md_labels_fini(&l);
+	return !scales_out;
+}
+
+bool md_runs_once(const struct md_service *s)
+{
+	return md_service_mode_of(&s->spec) >= MD_MODE_REPLICATED_JOB || md_is_stateful(&s->spec.labels) ||
+	       is_single(s) || md_service_one_writer(s);
+}
+
+#define STAYS                                                                                                          \
+	"its machine answers, so the task may still run and is not replaced; start meshd there, or give the task up: "
+
+/* A drain does not free a member's address. */
+static char *reason_to_stay(const struct md_service *s, const struct md_node *n, const char *ref)
+{
+	if (!md_is_stateful(&s->spec.labels))
+		return xasprintf(STAYS "meshctl node update --availability drain %s", ref);
+	if (n->spec.role == MD_ROLE_MANAGER)
+		return xasprintf(STAYS "switch the machine off; meshctl node demote %s; meshctl node rm --force %s",
+		                 ref, ref);
+	return xasprintf(STAYS "switch the machine off; meshctl node rm --force %s", ref);
+}
+
 /* The reason and the way out, after the node's name and state. */
 static char *reason(const struct md_service *s, const struct md_task *t, const struct md_node *n, const char *ref)
 {
 	const struct md_restart_policy *p = t->spec.restart;
 	const char *label = smap_get(&s->spec.labels, MD_LABEL_REPLACE_AFTER);
 	bool down = n->status.state == MD_NODE_DOWN, none = p && p->condition == MD_RESTART_NONE;
+	bool stays = md_runs_once(s) || md_service_bound(s) || (down && !label);
+	if (md_node_answers(n) && stays && !none)
+		return reason_to_stay(s, n, ref);
 	if (!t->slot && !label)
 		return xstrdup("the task may still run");
 	if (!t->slot)

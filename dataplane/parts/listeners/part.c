@@ -19,11 +19,12 @@
 #define POLL_MIN_NS (10 * NS_PER_MS)
 #define POLL_MAX_NS (200 * NS_PER_MS)
 #define POLL_CALM_NS (50 * NS_PER_MS)
-#define POLL_MISSING_NS (2 * NS_PER_SEC) /* while an update may wait for a port */
-#define EAGER_NS (60 * NS_PER_SEC)       /* no task waits longer for a listener */
-#define WATCH_NS (600 * NS_PER_SEC)      /* for ports that it opens later */
-#define LATE_NS (5 * NS_PER_SEC)         /* until silent ports are reported as late */
-#define ALONE_NS (2 * NS_PER_SEC)        /* for open requests, when no other task takes new ones */
+#define POLL_MISSING_NS (2 * NS_PER_SEC)  /* while an update may wait for a port */
+#define POLL_OVERDUE_NS (20 * NS_PER_SEC) /* the same after WATCH_NS */
+#define EAGER_NS (60 * NS_PER_SEC)        /* no task waits longer for a listener */
+#define WATCH_NS (600 * NS_PER_SEC)       /* for ports that it opens later */
+#define LATE_NS (5 * NS_PER_SEC)          /* until silent ports are reported as late */
+#define ALONE_NS (2 * NS_PER_SEC)         /* for open requests, when no other task takes new ones */
 /* States in which data or a FIN may still have to reach the peer. In FIN_WAIT2 and TIME_WAIT all is acknowledged. */
 #define OPEN_STATES                                                                                                    \
 	(1u << TCP_ESTABLISHED | 1u << TCP_SYN_RECV | 1u << TCP_FIN_WAIT1 | 1u << TCP_CLOSE_WAIT |                     \
@@ -193,9 +194,11 @@ static void poll_listen(struct node *node, struct dp_task *t, int64_t now)
 		return;
 
 	bool missing = report_ingress(node, t, &socks);
-	if (missing && t->watch.poll_every > POLL_MISSING_NS && now - t->watch.watched_at < WATCH_NS)
-		t->watch.poll_every = POLL_MISSING_NS;
 	find_ports(t, &socks, &r.listens, &silent, &heard);
+	missing |= ready_awaits(&r.listens, t->watch.ports.data, t->watch.ports.len);
+	int64_t longest = now - t->watch.watched_at < WATCH_NS ? POLL_MISSING_NS : POLL_OVERDUE_NS;
+	if (missing && t->watch.poll_every > longest)
+		t->watch.poll_every = longest;
 	if (!t->watch.heard_at && heard)
 		t->watch.heard_at = now;
 	r.serves = t->watch.serves || may_serve(node, t, &r.listens, &silent, now);

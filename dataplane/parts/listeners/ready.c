@@ -43,6 +43,14 @@ static bool is_heard(const struct dp_listeners *l, const struct dp_port *p)
 	return false;
 }
 
+bool ready_awaits(const struct dp_listeners *listens, const struct dp_port *watched, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		if (watched[i].awaited && !is_heard(listens, &watched[i]))
+			return true;
+	return false;
+}
+
 static bool has_port(const struct dp_port *v, size_t n, bool awaited, int protocol, uint32_t target)
 {
 	for (size_t i = 0; i < n; i++)

@@ -15,6 +15,9 @@
 /* Adds a port. Of those that the kernel may have chosen, one TCP port is kept, and only while there is no other. */
 void listeners_add(struct dp_listeners *l, int protocol, uint16_t port);
 
+/* Is one of the n watched ports awaited, and without a listener? */
+bool ready_awaits(const struct dp_listeners *listens, const struct dp_port *watched, size_t n);
+
 struct ready_in {
 	const struct desired *desired;
 	const struct map *down; /* as for others_serve() */

@@ -211,11 +211,63 @@ def test_waits_for_a_member_that_fails_its_check_are_told(lab: Lab) -> None:
     assert "does not skip" not in lab.meshctl(1, "why", "shop_db", rc=None).stdout
 
 
+@pytest.mark.long
+def test_a_member_on_other_ports_needs_them_named(lab: Lab) -> None:
+    """The new program opens one port at once, as an exporter of metrics does, and never the old one."""
+    def stack(port: int, labels: dict[str, str] | None = None) -> dict[str, object]:
+        return {"services": {"db": member(2, labels, environment={"PORT": str(port)})}}
+
+    deploy(lab, stack(2379))
+    old = {t["ID"] for t in members(lab, 2)}
+    wait_for(lambda: all(t.get("Listens") for t in lab.get(1, "/_mesh/services/shop_db")["Tasks"]), 20, "the leader to know their ports")
+    said = deploy(lab, stack(9100), "--detach=false", "--wait-timeout", "10s", rc=1)
+    assert "listen on port 2379" in said
+    assert len(old & {t["ID"] for t in lab.running("shop_db")}) == 1
+
+    wait_advice(lab, "shop_db", 'mesh.stateful.ports: "9100"')
+    deploy(lab, stack(9100, {"mesh.stateful.ports": "9100"}))
+    assert not old & {t["ID"] for t in members(lab, 2)}
+
+
+@pytest.mark.long
+def test_a_member_that_is_healthy_before_it_listens_is_awaited(lab: Lab) -> None:
+    def stack(delay_ms: int) -> dict[str, object]:
+        return {"services": {"db": member(2, environment={"LISTEN_DELAY_MS": str(delay_ms)}, healthcheck={"test": "true", "interval": "200ms"})}}
+
+    def listening() -> int:
+        return sum(bool(t.get("Listens")) for t in lab.get(1, "/_mesh/services/shop_db")["Tasks"] if t["DesiredState"] == "running")
+
+    def updated() -> bool:
+        counts.add(listening())
+        return bool(lab.get(1, "/services/shop_db").get("UpdateStatus", {}).get("State") == "completed")
+
+    counts: set[int] = set()
+    deploy(lab, stack(0))
+    wait_for(lambda: listening() == 2, 20, "the leader to know their ports")
+    deploy(lab, stack(4000), "--detach")
+    wait_for(updated, 40, "the update")
+    assert min(counts) == 1 and listening() == 2
+
+
+@pytest.mark.long
+def test_a_deploy_mends_a_member_that_its_dependency_waits_for(lab: Lab) -> None:
+    def stack(version: str, check: str) -> dict[str, object]:
+        healthy = {"test": "true", "interval": "1s"}
+        return {"services": {"db": member(environment={"V": version}, healthcheck=healthy),
+                             "queue": member(hostname="queue", healthcheck={"test": check, "interval": "1s", "retries": 1000},
+                                             depends_on={"db": {"condition": "service_healthy"}})}}
+
+    deploy(lab, stack("1", "true"))
+    deploy(lab, stack("1", "false"), "--detach")
+    wait_for(lambda: not lab.running("shop_queue"), 20, "the queue to be down")
+    deploy(lab, stack("2", "true"), "--detach=false", "--wait-timeout", "30s")
+
+
 def test_a_deploy_names_its_groups_and_needs_a_ready_task(lab: Lab) -> None:
     services = {"a": member(hostname="a"), "b": member(hostname="b"), "c": member(hostname="c", image="mesh-demo:2", labels={"mesh.stateful.group": "c"}),
                 "d": member(hostname="d", image="127.0.0.1:1/other:1")}
     said = deploy(lab, {"services": services}, "--detach")
-    assert "note: shop_a, shop_b are one group" in said and "note: shop_d is one member in no group" in said and "note: shop_c" not in said
+    assert "note: shop_a, shop_b, shop_d are one group" in said and "note: shop_c" not in said
 
     web = {"image": IMAGE, "stop_grace_period": "1s", "deploy": {"update_config": {"monitor": "1ms"}, "labels": {"mesh.ready": "false"}}}
     assert "no task is ready" in deploy(lab, {"services": {"web": web}}, "--detach=false", "--wait-timeout", "3s", rc=1)

@@ -59,10 +59,11 @@ def test_only_what_is_safe_is_replaced_early(lab: Lab, tmp_path: Path) -> None:
     os.kill(lab.pid(3), signal.SIGSTOP)
     try:
         wait_for(lambda: status(lab, 3)["State"] == "disconnected", 20, "n3 to be disconnected")
-        said = lab.meshctl(1, "service", "ps", "--no-trunc", "db").stdout
+        wait_for(lambda: "its machine answers" in lab.meshctl(1, "service", "ps", "--no-trunc", "db").stdout, 5, "the probes' result")
+        said = lab.meshctl(1, "why", "db", rc=None).stdout
     finally:
         os.kill(lab.pid(3), signal.SIGCONT)
-    assert "node n3 is disconnected (no heartbeat): the task is replaced when the node is down" in said
+    assert "the task may still run and is not replaced" in said and "--availability drain n3" in said
     lab.wait_nodes()
     assert {name: ids(lab, name) for name in first} == {name: [task] for name, task in first.items()}
 

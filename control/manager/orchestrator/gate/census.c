@@ -47,7 +47,7 @@ uint64_t census_needed(const struct store *s, const struct md_service *svc, cons
 	const struct md_ready_before *before = svc->ready_before;
 
 	/* A sibling may take over as the primary for good. */
-	if (!before || !before->ready || !c->slots || service_has_siblings(s, svc))
+	if (!before || !before->ready || !c->slots || sibling_may_be_primary(s, svc))
 		return 0;
 	if (before->ready == 1 || before->unchecked || goes_on_anyway(svc))
 		return 1;

@@ -178,6 +178,8 @@ static bool waits_for_health(struct question *q)
 
 	const struct missing missing = group_missing(q->tx, q->svc, q->t);
 	q->verdict.service = missing.service;
+	q->verdict.stuck =
+		missing.task && missing.service != q->svc && member_is_stuck(q->s, missing.task, store_tx_now(q->tx));
 	if (missing.service)
 		return wait_for(q, MD_WAIT_MEMBER, missing.task);
 	return waits_for_stopping(q);

@@ -27,6 +27,7 @@ struct verdict {
 	const struct md_service *service; /* MD_WAIT_MEMBER has it. */
 	uint64_t ready, needed;           /* MD_WAIT_READY has them. */
 	int64_t until;                    /* The wait ends at this time at the latest, unless it is 0. */
+	bool stuck;                       /* MD_WAIT_MEMBER: the member is of another service, and seems broken. */
 };
 
 struct verdict gate_ask(const struct store_tx *tx, const struct stop *stop);

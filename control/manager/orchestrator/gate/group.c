@@ -9,27 +9,14 @@
 #include "control/model/labels/slots.h"
 #include "control/model/labels/stateful.h"
 
-/* ---- siblings ---- */
+#define START_NS (60 * NS_PER_SEC) /* A member that is not up after this time seems broken. */
 
-bool service_may_have_siblings(const struct md_service *svc)
+/* ---- groups and siblings ---- */
+
+bool service_may_have_group(const struct md_service *svc)
 {
-	const struct md_service_spec *spec = &svc->spec;
-	if (!md_is_stateful(&spec->labels))
-		return false;
-	if (smap_get(&spec->labels, MD_LABEL_GROUP))
-		return true;
-
-	bool one_member = md_service_mode_of(spec) == MD_MODE_REPLICATED && md_service_replicas(spec) <= 1;
-	return one_member && smap_get(&spec->labels, MD_LABEL_STACK) && spec->task.container &&
-	       spec->task.container->image;
-}
-
-/* Returns the length of an image's name without its tag and digest. */
-static size_t repository_length(const char *image)
-{
-	const char *slash = strrchr(image, '/');
-	const char *last = slash ? slash : image;
-	return (size_t)(last - image) + strcspn(last, ":@");
+	const struct str_map *labels = &svc->spec.labels;
+	return md_is_stateful(labels) && (smap_get(labels, MD_LABEL_GROUP) || smap_get(labels, MD_LABEL_STACK));
 }
 
 static bool same_label(const struct md_service *a, const struct md_service *b, const char *key)
@@ -37,34 +24,44 @@ static bool same_label(const struct md_service *a, const struct md_service *b, c
 	return streq(smap_get(&a->spec.labels, key) ?: "", smap_get(&b->spec.labels, key) ?: "");
 }
 
-bool services_are_siblings(const struct md_service *a, const struct md_service *b)
+static bool take_turns(const struct md_service *a, const struct md_service *b)
 {
-	if (streq(a->meta.id, b->meta.id) || !service_may_have_siblings(a) || !service_may_have_siblings(b))
-		return false;
-	if (!same_label(a, b, MD_LABEL_STACK) || !same_label(a, b, MD_LABEL_GROUP))
+	if (streq(a->meta.id, b->meta.id) || !service_may_have_group(a) || !service_may_have_group(b))
 		return false;
 	if (md_pod_name(&a->spec.labels) && md_pod_same(&a->spec.labels, &b->spec.labels))
 		return false;
-	if (smap_get(&a->spec.labels, MD_LABEL_GROUP))
-		return true;
-
-	const char *x = a->spec.task.container->image;
-	const char *y = b->spec.task.container->image;
-	size_t n = repository_length(x);
-	return n == repository_length(y) && !strncmp(x, y, n);
+	return same_label(a, b, MD_LABEL_STACK) && same_label(a, b, MD_LABEL_GROUP);
 }
 
-bool service_has_siblings(const struct store *s, const struct md_service *svc)
+#define GROUP_EACH(s, svc, other)                                                                                      \
+	if (service_may_have_group(svc))                                                                               \
+		STORE_EACH(s, STORE_SERVICE, struct md_service, other)                                                 \
+			if (take_turns(svc, other))
+
+static bool has_one_member(const struct md_service *svc)
+{
+	return md_service_mode_of(&svc->spec) == MD_MODE_REPLICATED && md_service_replicas(&svc->spec) <= 1;
+}
+
+bool services_are_siblings(const struct md_service *a, const struct md_service *b)
+{
+	if (!take_turns(a, b))
+		return false;
+	return smap_get(&a->spec.labels, MD_LABEL_GROUP) || (has_one_member(a) && has_one_member(b));
+}
+
+bool sibling_may_be_primary(const struct store *s, const struct md_service *svc)
 {
 	SIBLINGS_EACH(s, svc, other)
-		return true;
+		if (md_ready_command(&other->spec.labels))
+			return true;
 	return false;
 }
 
 void group_names(const struct store *s, const struct md_service *svc, struct str_list *out)
 {
 	strs_add(out, svc->spec.name);
-	SIBLINGS_EACH(s, svc, other)
+	GROUP_EACH(s, svc, other)
 		strs_add(out, other->spec.name);
 	strs_sort(out);
 }
@@ -114,9 +111,23 @@ static struct missing missing_of(const struct store_tx *tx, const struct md_serv
 	return (struct missing){ kept < replicas ? svc : NULL };
 }
 
+bool member_is_stuck(const struct store *s, const struct md_task *t, int64_t now)
+{
+	if (md_task_failed(t) || now - t->meta.created_at >= START_NS)
+		return true;
+
+	struct store_list tasks = store_tasks_of_service(s, t->service.s);
+	for (size_t i = tasks.n; i-- > 0;) {
+		const struct md_task *before = tasks.v[i];
+		if (md_task_same_slot(before, t) && !streq(before->meta.id, t->meta.id))
+			return md_task_failed(before);
+	}
+	return false;
+}
+
 struct missing group_missing(const struct store_tx *tx, const struct md_service *svc, const struct md_task *asker)
 {
-	SIBLINGS_EACH(store_tx_base(tx), svc, other) {
+	GROUP_EACH(store_tx_base(tx), svc, other) {
 		struct missing missing = missing_of(tx, other, asker);
 		if (missing.service)
 			return missing;
@@ -140,7 +151,7 @@ static const struct md_task *stopping_of(const struct store_tx *tx, const struct
 
 const struct md_task *group_stopping(const struct store_tx *tx, const struct md_service *svc)
 {
-	SIBLINGS_EACH(store_tx_base(tx), svc, other) {
+	GROUP_EACH(store_tx_base(tx), svc, other) {
 		const struct md_task *t = stopping_of(tx, other);
 		if (t)
 			return t;
@@ -166,7 +177,7 @@ bool group_awaits_first_ready(const struct store *s, const struct md_service *sv
 		return false;
 
 	SIBLINGS_EACH(s, svc, other)
-		if (has_ready_task(s, other))
+		if (md_ready_command(&other->spec.labels) && has_ready_task(s, other))
 			return false;
 	return true;
 }

@@ -1,17 +1,19 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: the group of a stateful service: its own members and those of its siblings. Siblings are of one stack, and have the
- *       same mesh.stateful.group. Without that label they have at most one replica each, and one image but for its tag. Pure.
+ * Role: the group of a stateful service, whose members stop in turn: the stateful services of its stack that have the same
+ *       mesh.stateful.group, or none. Siblings are those of them that may form one cluster with it, and so share a majority
+ *       and a primary: they have that label, or at most one replica each. Pure.
  */
 #pragma once
 
 #include "control/manager/store/store.h"
 
 bool services_are_siblings(const struct md_service *a, const struct md_service *b);
-bool service_may_have_siblings(const struct md_service *svc);
-bool service_has_siblings(const struct store *s, const struct md_service *svc);
+bool service_may_have_group(const struct md_service *svc);
+/* Has a sibling mesh.ready? */
+bool sibling_may_be_primary(const struct store *s, const struct md_service *svc);
 #define SIBLINGS_EACH(s, svc, other)                                                                                   \
-	if (service_may_have_siblings(svc))                                                                            \
+	if (service_may_have_group(svc))                                                                               \
 		STORE_EACH(s, STORE_SERVICE, struct md_service, other)                                                 \
 			if (services_are_siblings(svc, other))
 /* Adds the names of the group's services, in their order. */
@@ -27,6 +29,8 @@ struct missing {
  * are missing. asker may be NULL.
  */
 struct missing group_missing(const struct store_tx *tx, const struct md_service *svc, const struct md_task *asker);
+/* t stands for a missing member. Has it crashed, or had its time to start? */
+bool member_is_stuck(const struct store *s, const struct md_task *t, int64_t now);
 /* Returns a task of the group that is stopping, or NULL. */
 const struct md_task *group_stopping(const struct store_tx *tx, const struct md_service *svc);
 /* Has the service mesh.ready, while no task of its group is ready? A rollback waits for none. */

@@ -5,6 +5,7 @@
 #include "base/core/mem.h"
 #include "control/manager/orchestrator/gate/gate.h"
 #include "control/manager/store/availability.h"
+#include "control/model/labels/stateful.h"
 #include "control/model/objects/service.h"
 
 static char *name_of(const struct store *s, const struct md_task *t)
@@ -21,6 +22,19 @@ static const char *weakness_of(const struct md_task *t)
 	if (t->status.last_check != MD_CHECK_PASSED)
 		return "fails its health check";
 	return task_ready(t) ? "has no whole pod" : "is not ready";
+}
+
+static char *member_text(const struct store *s, const struct verdict *v, const char *name)
+{
+	uint32_t port = member_awaited_port(s, v->awaited);
+	CLEAN_FREE char *state = port ? xasprintf("listen on port %u", port) : xstrdup("be healthy");
+	if (!v->stuck)
+		return xasprintf("member %s to %s", name, state);
+
+	const char *other = v->service->spec.name;
+	return xasprintf("member %s to %s; mend it, or if the services are no cluster, part them: "
+	                 "meshctl service update -d --label-add " MD_LABEL_GROUP "=%s %s",
+	                 name, state, other, other);
 }
 
 char *gate_text(const struct store *s, enum md_stop_cause cause, const struct verdict *v)
@@ -40,7 +54,7 @@ char *gate_text(const struct store *s, enum md_stop_cause cause, const struct ve
 	case MD_WAIT_MEMBER:
 		if (!name)
 			return xasprintf("the new members of %s to be healthy", v->service->spec.name);
-		return xasprintf("member %s to be healthy", name);
+		return member_text(s, v, name);
 	case MD_WAIT_START:
 		return xasprintf("%s to be up", name);
 	case MD_WAIT_PACE:

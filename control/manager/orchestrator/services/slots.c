@@ -213,7 +213,7 @@ bool still_stopping(const struct slot *s)
 	for (size_t i = 0; i < s->n; i++) {
 		const struct md_task *t = s->v[i].t;
 		if (s->v[i].deleted || md_task_ended(t) || t->desired_state <= MD_TASK_RUNNING ||
-		    t->desired_state >= MD_TASK_REMOVE)
+		    (t->desired_state >= MD_TASK_REMOVE && !s->v[i].held))
 			continue;
 		if (s->v[i].node && !s->v[i].lost)
 			return true;
@@ -430,7 +430,7 @@ void slot_decide(struct reconcile *rec, struct slot *s)
 		orch_dirty(rec->orch, rec->m->id);
 		return;
 	}
-	if (leaving_holds(rec, s))
+	if (leaving_holds(rec, s) || lost_holds(rec, s))
 		return;
 	if (s->good)
 		decide_good(rec, s);

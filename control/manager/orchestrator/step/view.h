@@ -15,6 +15,7 @@ struct view {
 	size_t order;
 	bool deleted; /* t may be invalid then */
 	bool lost;    /* its node is removed, or absent for longer than the service waits; set by slots_sort_out */
+	bool held;    /* it must not run twice, and its node cannot be told to stop it; set with lost */
 	bool kept;    /* a job or a feature needs it in the history */
 	bool waits;   /* the gate has refused its stop in this step */
 };

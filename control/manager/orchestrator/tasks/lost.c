@@ -13,6 +13,7 @@
 
 struct absence {
 	int64_t since;
+	int64_t answered_at; /* Its machine counted as answering until then; 0: never. */
 	struct md_absence last;
 };
 
@@ -31,9 +32,13 @@ static struct absence *absence_of(struct orch *orch, const char *node, int64_t n
 void orch_absent(struct orch *orch, const char *node, const struct md_absence *is, int64_t now)
 {
 	struct absence *a = absence_of(orch, node, now);
-	bool news = a->last.unreached != is->unreached || a->last.excused != is->excused || a->last.left != is->left;
+	bool news = a->last.unreached != is->unreached || a->last.excused != is->excused || a->last.left != is->left ||
+	            a->last.missed != is->missed || a->last.answers != is->answers || a->last.unprobed != is->unprobed;
 	orch->verdicts += !a->last.gone_ns != !is->gone_ns;
-	*a = (struct absence){ now - is->silent_ns, *is };
+	if (a->last.answers || is->answers)
+		a->answered_at = now;
+	a->since = now - is->silent_ns;
+	a->last = *is;
 	if (news)
 		orch_dirty_node(orch, node);
 }
@@ -113,19 +118,107 @@ void lost_tell_pod(struct reconcile *rec)
 				orch_dirty(rec->orch, other->meta.id);
 }
 
-void lost_mark(struct reconcile *rec)
+/* ---- tasks that must not run twice ---- */
+
+/* The node has not heard of a task that is younger than its silence. */
+static bool may_have_started(struct orch *orch, const struct md_task *t)
+{
+	if (t->desired_state < MD_TASK_RUNNING || t->status.state < MD_TASK_ASSIGNED)
+		return false;
+	return t->status.state > MD_TASK_ASSIGNED ||
+	       t->meta.created_at <= absence_of(orch, t->node.s, orch->now)->since;
+}
+
+static bool runs_once(struct orch *orch, const struct md_service *svc, const struct md_task *t)
+{
+	return svc && may_have_started(orch, t) && (md_runs_once(svc) || task_is(orch, svc, t, TASK_BOUND));
+}
+
+/* The tasks of a pod stay together. */
+static bool pod_runs_once(struct orch *orch, const struct md_task *t)
+{
+	if (!md_pod_name(&t->service_labels))
+		return false;
+
+	struct store_list here = store_tasks_of_node(orch->s, t->node.s);
+	for (size_t i = 0; i < here.n; i++) {
+		const struct md_task *mate = here.v[i];
+		if (md_pod_mates(t, mate) && md_task_wanted(mate) &&
+		    runs_once(orch, store_get(orch->s, STORE_SERVICE, mate->service.s), mate))
+			return true;
+	}
+	return false;
+}
+
+/* A task that was given up stays so, also if its machine answers again. */
+static bool was_replaced(const struct slot *s, const struct view *v)
+{
+	if (md_task_wanted(v->t))
+		return false;
+
+	for (const struct view *later = v + 1; later < s->v + s->n; later++)
+		if (later->t->desired_state == MD_TASK_RUNNING || later->t->known || md_task_exited(later->t))
+			return true;
+	return false;
+}
+
+/* Does the machine of the absent node still count as running? A user who drains it gives its tasks up. */
+static bool machine_runs(struct reconcile *rec, const struct md_node *n)
+{
+	const struct absence *a = absence_of(rec->orch, n->meta.id, rec->orch->now);
+	if (a->last.left || md_node_available(n) == MD_AVAIL_DRAIN)
+		return false;
+	if (a->last.answers || a->last.unprobed)
+		return true;
+
+	int64_t after = md_replace_after(&rec->svc->spec.labels);
+	if (!a->answered_at || after == MD_REPLACE_NEVER || rec->orch->now - a->answered_at >= after)
+		return false;
+	wake_at(rec, a->answered_at + after);
+	return after > 0;
+}
+
+/* decided maps the ids of nodes to the answers of gives_up. */
+static void mark_view(struct reconcile *rec, const struct slot *s, struct view *v, struct map *decided)
 {
 	static char yes, no;
-	CLEAN_MAP struct map decided = { 0 }; /* node id -> yes or no */
-	for (size_t i = 0; i < rec->views.len; i++) {
-		struct view *v = &rec->views.data[i];
-		v->lost = !v->node && !ID_EMPTY(v->t->node);
-		if (!v->node || !md_node_absent(v->node) || md_task_ended(v->t))
-			continue;
-		if (!map_has(&decided, v->t->node.s))
-			map_put(&decided, v->t->node.s, gives_up(rec, v->node) ? &yes : &no);
-		v->lost = map_get(&decided, v->t->node.s) == &yes;
+	const char *node = v->t->node.s;
+
+	v->lost = !v->node && *node;
+	if (!v->node || md_task_ended(v->t))
+		return;
+
+	bool absent = md_node_absent(v->node);
+	if (!absent && !orch_absence(rec->orch, node)->missed)
+		return;
+	if (absent && !map_has(decided, node))
+		map_put(decided, node, gives_up(rec, v->node) ? &yes : &no);
+
+	bool once = !was_replaced(s, v) && (runs_once(rec->orch, rec->svc, v->t) || pod_runs_once(rec->orch, v->t));
+	v->lost = map_get(decided, node) == &yes && !(once && machine_runs(rec, v->node));
+	v->held = once && !v->lost && !v->node->description.leaving;
+}
+
+void lost_mark(struct reconcile *rec)
+{
+	CLEAN_MAP struct map decided = { 0 };
+	VEC_EACH(&rec->slots, const struct slot, s)
+		for (size_t i = 0; i < s->n; i++)
+			mark_view(rec, s, &s->v[i], &decided);
+}
+
+bool lost_holds(struct reconcile *rec, const struct slot *s)
+{
+	const struct view *v = s->outdated ?: s->stranded;
+	if (!v || !v->held || (s->good && s->good->t->desired_state == MD_TASK_RUNNING))
+		return false;
+
+	if (rec->updating && !rec->waits && md_node_absent(v->node)) {
+		const char *ref = store_node_ref(rec->orch->s, v->t->node.s, NULL);
+		CLEAN_FREE char *why = md_replace_why(rec->svc, v->t, v->node, ref);
+		rec->waits = xasprintf("a task whose %s", why);
 	}
+	return true;
 }
 
 bool lost_awaited(const struct view *v)

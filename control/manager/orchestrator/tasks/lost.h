@@ -9,10 +9,12 @@ struct reconcile;
 struct slot;
 struct view;
 
-/* Sets view.lost. */
+/* Sets view.lost and view.held. */
 void lost_mark(struct reconcile *rec);
 /* Is the task's node absent, and does the service still wait for it? v may be NULL. */
 bool lost_awaited(const struct view *v);
+/* Does the slot stay as it is, because its task would lose its traffic and yet not stop? The update's status says so. */
+bool lost_holds(struct reconcile *rec, const struct slot *s);
 /* A lost task is replaced: the other services of its pod are checked too. */
 void lost_tell_pod(struct reconcile *rec);
 /* What the restart policy makes of the slot's stranded task. */

@@ -129,6 +129,8 @@ int64_t release_time(const struct reconcile *rec, const struct slot *s, const st
 	int64_t at = restart_time(rec, s, v);
 	for (const struct view *o = s->v; o < v; o++) {
 		const struct md_task *t = o->t;
+		if (!o->deleted && o->held && !md_task_wanted(t))
+			return NEVER; /* a step follows when its node is back or given up */
 		if (o->deleted || md_task_ended(t) || t->desired_state <= MD_TASK_RUNNING ||
 		    t->desired_state >= MD_TASK_REMOVE || t->status.state < MD_TASK_ASSIGNED)
 			continue;

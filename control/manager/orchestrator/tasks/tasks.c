@@ -5,10 +5,12 @@
 
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
+#include "control/manager/orchestrator/tasks/member_ports.h"
 #include "control/manager/orchestrator/tasks/members.h"
 #include "control/manager/orchestrator/tasks/pods.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
+#include "control/model/labels/stateful.h"
 
 #define AWAITED_OTHER_S 15 /* another command may be another kind of program */
 
@@ -59,6 +61,16 @@ static void await_listeners(const struct listened *l, struct md_task *t)
 	t->awaited_s = l->command == command_of(t) ? TASK_AWAITED_S : AWAITED_OTHER_S;
 }
 
+/* Its node holds clients back for the usual time. The leader waits for these ports without a limit. */
+static void await_member_ports(struct orch *orch, const struct md_service *svc, const struct listened *earlier,
+                               struct md_task *t)
+{
+	const struct listened own = { .command = command_of(t),
+		                      .ports = member_ports_of(orch->s, svc, t, &earlier->ports) };
+	if (own.ports.n)
+		await_listeners(&own, t);
+}
+
 /* ---- tasks ---- */
 
 bool task_is(struct orch *orch, const struct md_service *svc, const struct md_task *t, enum task_trait trait)
@@ -106,9 +118,12 @@ struct md_task *orch_new_task(struct orch *orch, const struct md_service *svc, u
 		*t->job_iteration = svc->job_status->iteration;
 	}
 	const struct listened *earlier = earlier_listeners(orch, t);
+	bool member = md_is_stateful(&svc->spec.labels);
+	if (earlier && member)
+		await_member_ports(orch, svc, earlier, t);
 	CONTEXT_EACH(orch, c, new_task)
 		c->feature->new_task(c, svc, earlier, t);
-	if (earlier && earlier->ports.n && !t->awaited.n)
+	if (earlier && !member && earlier->ports.n && !t->awaited.n)
 		await_listeners(earlier, t);
 	member_follow(orch, t);
 	ids_add(&orch->fresh, id);

@@ -46,8 +46,20 @@ static void note_before(struct reconcile *rec)
 	store_before(rec, &before);
 }
 
+/* No stop waits for the last member, so the gate says nothing of it. */
+static void note_awaited_port(struct reconcile *rec)
+{
+	VEC_EACH(&rec->slots, const struct slot, s)
+		if (s->good && member_awaited_port(rec->orch->s, s->good->t))
+			update_note_wait(rec, MD_STOP_UPDATE,
+			                 &(struct verdict){ MD_WAIT_MEMBER, s->good->t, rec->svc });
+}
+
 void readiness_count(struct reconcile *rec)
 {
+	if (rec->updating)
+		note_awaited_port(rec);
+
 	rec->census = census_take(rec->orch->tx, rec->svc);
 	if (md_ready_command(&rec->svc->spec.labels) && (rec->updating || rec->paused))
 		note_before(rec);

@@ -1,184 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The dispatcher and the orchestrator together, when nodes fall silent. The heartbeat period is 5 s. */
-#include "control/manager/dispatcher/dispatcher.h"
-#include "control/manager/orchestrator/tasks/lost.h"
-#include "control/model/wire/tasks.h"
-#include "tests/support/orch_services.h"
-
-#define SEC NS_PER_SEC
-#define TICK (100 * NS_PER_MS)
-#define NODES 5
-
-enum link {
-	WORKS,
-	CUT,       /* nobody hears it */
-	NO_LEADER, /* only the leader does not */
-};
-
-struct cluster {
-	struct world w;
-	struct disp *d;
-	int64_t stopped; /* for how long the leader's clock has stood still */
-	int nodes;
-	enum link link[NODES];
-	node_id id[NODES];
-	bool mute[NODES];   /* it says nothing about probes */
-	bool probed[NODES]; /* as n0 was told last */
-	int traffic[NODES]; /* the state of the node's endpoint that n0 was told last; -1: removed */
-};
-
-static int64_t leader_now(const struct cluster *c)
-{
-	return c->w.now - c->stopped;
-}
-
-static int number_of(const struct cluster *c, const char *node)
-{
-	for (int i = 0; i < c->nodes; i++)
-		if (streq(c->id[i].s, node))
-			return i;
-	return -1;
-}
-
-static void on_absent(void *arg, const char *node, const struct md_absence *a)
-{
-	struct cluster *c = arg;
-	orch_absent(c->w.b, node, a, c->w.now);
-}
-
-static void take_change(struct cluster *c, const struct dp_change *x)
-{
-	const struct md_task *t = x->endpoint ? store_get(c->w.s, STORE_TASK, x->endpoint->task.s) : NULL;
-	if (x->node && !x->del)
-		c->probed[number_of(c, x->node->id.s)] = x->node->missed;
-	if (t)
-		c->traffic[number_of(c, t->node.s)] = x->del ? -1 : x->endpoint->state;
-}
-
-static void pass(struct cluster *c)
-{
-	struct store_tx *tx = store_tx_new(c->w.s, c->w.now);
-	(void)disp_step(c->d, tx, leader_now(c));
-	disp_each_absent(c->d, leader_now(c), on_absent, c);
-	(void)orch_step(c->w.b, tx);
-	if (store_tx_changes(tx))
-		assert_int_equal(world_commit(&c->w, tx), 0);
-	else
-		store_tx_free(tx);
-	disp_settled(c->d, true);
-	node_id to;
-	for (struct wire_assign a; disp_next(c->d, &to, &a); sch_clear(&wire_assign_schema, &a))
-		for (size_t i = 0; ID_EQ(to, c->id[0]) && i < a.net.changes.n; i++)
-			take_change(c, &a.net.changes.v[i]);
-}
-
-static void beat(struct cluster *c, int k)
-{
-	struct wire_status st = { 0 };
-	for (int i = 0; i < c->nodes && !c->mute[k]; i++)
-		if (c->probed[i] && i != k)
-			strs_add(c->link[i] == CUT ? &st.unreached : &st.reached, c->id[i].s);
-	disp_beat(c->d, c->id[k].s, leader_now(c));
-	disp_probed(c->d, c->id[k].s, &st, leader_now(c));
-	sch_clear(&wire_status_schema, &st);
-}
-
-static void run(struct cluster *c, int64_t ns)
-{
-	for (int64_t end = c->w.now + ns; c->w.now < end;) {
-		c->w.now += TICK;
-		for (int k = 0; k < c->nodes; k++)
-			if (c->link[k] == WORKS)
-				beat(c, k);
-		do
-			pass(c);
-		while (world_obey(&c->w) || orch_pending(c->w.b) || disp_pending(c->d));
-	}
-}
-
-static void connect_node(struct cluster *c, int k)
-{
-	const struct md_node *n = store_get(c->w.s, STORE_NODE, c->id[k].s);
-	c->link[k] = WORKS;
-	disp_connect(c->d, c->id[k].s, n->status.addr, &n->description, leader_now(c));
-}
-
-static void lead(struct cluster *c)
-{
-	struct disp_config config = disp_config_of(5 * SEC);
-	disp_free(c->d);
-	world_new_leader(&c->w);
-	c->d = disp_new(c->w.s, &config, leader_now(c));
-	while (!disp_learn(c->d, 100))
-		;
-	for (int k = 0; k < c->nodes; k++)
-		if (c->link[k] == WORKS)
-			connect_node(c, k);
-}
-
-static struct cluster the;
-
-static int teardown(void **)
-{
-	disp_free(the.d);
-	world_close(&the.w);
-	return 0;
-}
-
-static struct cluster *cluster(int nodes)
-{
-	struct cluster *c = &the;
-	*c = (struct cluster){ .nodes = nodes };
-	world_open(&c->w, 1);
-	mesh_id_set(c->id[0].s, world_node(&c->w, "n0")->meta.id);
-	for (int k = 1; k < nodes; k++)
-		mesh_id_set(c->id[k].s, world_add_node(&c->w, (char[]){ 'n', (char)('0' + k), 0 }));
-	lead(c);
-	return c;
-}
-
-static void set_available(struct cluster *c, int k, int how)
-{
-	WORLD_EDIT(&c->w, STORE_NODE, c->id[k].s, struct md_node, n, n->spec.availability = how);
-}
-
-/* Starts a service whose tasks are on n1 to n<replicas>. */
-static void start(struct cluster *c, const char *name, int replicas, void (*set)(struct md_service_spec *))
-{
-	for (int k = 0; k < c->nodes; k++)
-		set_available(c, k, k && k <= replicas ? MD_AVAIL_ACTIVE : MD_AVAIL_PAUSE);
-	world_add_service(&c->w, name, (uint64_t)replicas, set);
-	run(c, SEC);
-	for (int k = 0; k < c->nodes; k++)
-		set_available(c, k, MD_AVAIL_ACTIVE);
-}
-
-static void label(struct cluster *c, const char *service, const char *key, const char *value)
-{
-	WORLD_EDIT(&c->w, STORE_SERVICE, world_service(&c->w, service)->meta.id, struct md_service, s,
-	           smap_set(&s->spec.labels, key, value));
-}
-
-/* How many tasks the service has had. */
-static size_t tasks(const struct cluster *c, const char *service)
-{
-	return store_tasks_of_service(c->w.s, world_service(&c->w, service)->meta.id).n;
-}
-
-static const struct md_node_status *status(const struct cluster *c, int k)
-{
-	return &((const struct md_node *)store_get(c->w.s, STORE_NODE, c->id[k].s))->status;
-}
-
-/* The service gets its next task within a second before or after this time. */
-#define assert_replaced_after(c, service, ns)                                                                          \
-	do {                                                                                                           \
-		size_t before_ = tasks(c, service);                                                                    \
-		run(c, (ns) - SEC);                                                                                    \
-		assert_int_equal(tasks(c, service), before_);                                                          \
-		run(c, 2 * SEC);                                                                                       \
-		assert_true(tasks(c, service) > before_);                                                              \
-	} while (0)
+#include "tests/support/presence_world.h"
 
 static void add_mount(struct md_service_spec *s, int type, bool read_only)
 {
@@ -248,7 +70,7 @@ static void replaced_tasks_get_replies_while_their_machine_answers(void **)
 	assert_int_equal(c->traffic[1], DP_DRAINING);
 
 	c->link[1] = CUT;
-	run(c, 3 * SEC);
+	run(c, 8 * SEC);
 	assert_int_equal(c->traffic[1], -1);
 	assert_false(c->probed[1]);
 }
@@ -358,7 +180,7 @@ static void the_last_task_without_data_is_replaced_sooner(void **)
 static void a_task_that_others_reach_keeps_its_traffic_and_its_time(void **)
 {
 	struct cluster *c = cluster(3);
-	start(c, "web", 1, publish);
+	start(c, "web", 2, publish);
 	c->link[1] = NO_LEADER;
 	run(c, 5 * SEC);
 	assert_int_equal(c->traffic[1], DP_SERVING);
@@ -374,7 +196,7 @@ static void the_word_of_one_node_among_several_is_not_enough(void **)
 	assert_replaced_after(c, "web", 15 * SEC);
 }
 
-static void a_stopped_daemon_has_three_periods_unless_its_machine_is_gone(void **)
+static void the_silence_of_a_machine_counts_from_its_last_answer(void **)
 {
 	struct cluster *c = cluster(3);
 	start(c, "web", 1, NULL);
@@ -383,12 +205,7 @@ static void a_stopped_daemon_has_three_periods_unless_its_machine_is_gone(void *
 	run(c, 6 * SEC);
 	assert_int_equal(status(c, 1)->state, MD_NODE_READY);
 	c->link[1] = CUT;
-	assert_replaced_after(c, "web", 1500 * NS_PER_MS);
-}
-
-static void in_pod(struct md_service_spec *s)
-{
-	smap_set(&s->labels, "mesh.pod", "p");
+	assert_replaced_after(c, "web", 7 * SEC);
 }
 
 static void writes_in_pod(struct md_service_spec *s)
@@ -415,8 +232,8 @@ static void a_pod_waits_as_long_as_its_most_patient_service(void **)
 static void the_label_sets_the_time(void **)
 {
 	struct cluster *c = cluster(3);
-	start(c, "soon", 2, writes);
-	start(c, "late", 1, NULL);
+	start(c, "soon", 2, reads);
+	start(c, "late", 2, NULL);
 	label(c, "soon", MD_LABEL_REPLACE_AFTER, "6s");
 	label(c, "late", MD_LABEL_REPLACE_AFTER, "1m");
 	disp_disconnect(c->d, c->id[1].s, true, leader_now(c));
@@ -803,7 +620,7 @@ int main(void)
 		T(the_last_task_without_data_is_replaced_sooner),
 		T(a_task_that_others_reach_keeps_its_traffic_and_its_time),
 		T(the_word_of_one_node_among_several_is_not_enough),
-		T(a_stopped_daemon_has_three_periods_unless_its_machine_is_gone),
+		T(the_silence_of_a_machine_counts_from_its_last_answer),
 		T(a_pod_waits_as_long_as_its_most_patient_service),
 		T(the_label_sets_the_time),
 		T(never_lasts_until_the_node_is_drained),

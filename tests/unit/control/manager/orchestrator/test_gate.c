@@ -258,16 +258,13 @@ static void force(struct md_service_spec *s)
 	s->task.force_update++;
 }
 
-static void a_label_names_a_group(void **)
+static void the_stateful_services_of_a_stack_take_turns(void **)
 {
 	struct world w;
 	begin(&w, 2, image_of_its_own);
 	world_add_service(&w, "arbiter", 1, image_of_its_own);
 	warm_up(&w);
-	assert_false(service_has_siblings(w.s, world_service(&w, "arbiter")));
 
-	SET_LABEL(&w, "s", MD_LABEL_GROUP, "db");
-	SET_LABEL(&w, "arbiter", MD_LABEL_GROUP, "db");
 	world_update(&w, "s", force);
 	world_update(&w, "arbiter", force);
 	assert_int_equal(strlen(stops_within(&w, 90)), strlen("s.1 s.2 arbiter.1"));
@@ -276,6 +273,61 @@ static void a_label_names_a_group(void **)
 	set_scale(&w, "s", 0);
 	set_scale(&w, "arbiter", 0);
 	assert_int_equal(strlen(stops_within(&w, 30)), strlen("s.1 s.2 arbiter.1"));
+	world_close(&w);
+}
+
+static void sick_in_stack(struct md_service_spec *s)
+{
+	image_of_its_own(s);
+	str_set(&s->task.container->image, "bb:sick");
+}
+
+static void a_broken_service_names_the_label_that_parts_it(void **)
+{
+	struct world w;
+	begin(&w, 1, image_of_its_own);
+	world_add_service(&w, "queue", 1, image_of_its_own);
+	warm_up(&w);
+	world_update(&w, "queue", sick_in_stack);
+	run_s(&w, 10);
+	world_update(&w, "s", image2);
+	run_s(&w, 10);
+	assert_waits(in_slot(&w, "s", 1), "the update waits for member queue.1 to be healthy");
+	run_s(&w, 60);
+	assert_update(&w, "s", MD_UPDATE_UPDATING,
+	              "meshctl service update -d --label-add mesh.stateful.group=queue queue");
+
+	SET_LABEL(&w, "queue", MD_LABEL_GROUP, "queue");
+	run_s(&w, 20);
+	assert_running(&w, "s", "bb:2", 1);
+	world_close(&w);
+}
+
+static void the_mend_of_a_service_that_never_came_up_goes_through(void **)
+{
+	struct world w;
+	begin(&w, 1, image_of_its_own);
+	world_add_service(&w, "queue", 1, sick_in_stack);
+	world_update(&w, "s", image2);
+	run_s(&w, 70);
+	assert_update(&w, "s", MD_UPDATE_UPDATING, "member queue.1 to be healthy; mend it");
+
+	world_update(&w, "queue", image2);
+	run_s(&w, 30);
+	assert_running(&w, "queue", "bb:2", 1);
+	assert_running(&w, "s", "bb:2", 1);
+	world_close(&w);
+}
+
+static void another_service_does_not_stand_in_for_a_primary(void **)
+{
+	struct world w;
+	open_cluster(&w, 1, 3);
+	world_add_service(&w, "cache", 1, image_of_its_own);
+	world_add_service(&w, "s", 1, database);
+	run_s(&w, WARM_S - 1);
+	assert_true(group_awaits_first_ready(w.s, world_service(&w, "s")));
+	assert_false(sibling_may_be_primary(w.s, world_service(&w, "s")));
 	world_close(&w);
 }
 
@@ -373,7 +425,10 @@ int main(void)
 		cmocka_unit_test(a_deploy_that_scales_and_changes_stops_one_at_a_time),
 		cmocka_unit_test(scaling_in_waits_for_a_broken_member_until_that_is_skipped),
 		cmocka_unit_test(skipped_slots_are_a_list_of_numbers),
-		cmocka_unit_test(a_label_names_a_group),
+		cmocka_unit_test(the_stateful_services_of_a_stack_take_turns),
+		cmocka_unit_test(a_broken_service_names_the_label_that_parts_it),
+		cmocka_unit_test(the_mend_of_a_service_that_never_came_up_goes_through),
+		cmocka_unit_test(another_service_does_not_stand_in_for_a_primary),
 		cmocka_unit_test(a_first_deploy_awaits_a_ready_task),
 		cmocka_unit_test(a_drain_takes_replicas_with_a_check_in_turn),
 		cmocka_unit_test(a_drain_does_not_wait_for_ever_for_a_standby),

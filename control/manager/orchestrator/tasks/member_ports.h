@@ -1,0 +1,9 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: chooses the ports on which the next task of a member must listen before it is up (store/availability.h). */
+#pragma once
+
+#include "control/manager/orchestrator/step/state.h"
+
+/* t is new. A member without an earlier task awaits the ports of the service's newest one, which are in newest. */
+struct dp_listeners member_ports_of(const struct store *s, const struct md_service *svc, const struct md_task *t,
+                                    const struct dp_listeners *newest);
