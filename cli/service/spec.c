@@ -202,6 +202,9 @@ static void set_update(struct cli *c, json_t *spec, const char *prefix, const ch
 	if (!u) {
 		u = json_pack("{s:i,s:s,s:I,s:i,s:s}", "Parallelism", 1, "FailureAction", "pause", "Monitor",
 		              (json_int_t)(5 * NS_PER_SEC), "MaxFailureRatio", 0, "Order", "stop-first");
+		/* A rollback without an order has that of its update. */
+		if (streq(js(spec, "UpdateConfig.Order"), "start-first"))
+			json_object_del(u, "Order");
 		json_object_set_new(spec, object, u);
 	}
 	snprintf(flag, sizeof(flag), "%s-parallelism", prefix);

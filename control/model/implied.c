@@ -26,10 +26,21 @@ static void spell_restart(struct md_restart_policy *p, const struct md_restart_p
 		p->max_attempts.set = !like || like->max_attempts.set;
 }
 
-static void spell_update(struct md_update_config *u, const struct md_update_config *like)
+int md_update_order_of(const struct md_service_spec *s)
+{
+	return s->update && s->update->order ? s->update->order : MD_ORDER_STOP_FIRST;
+}
+
+/* A rollback without an order has that of its update. */
+static bool rollback_implies_stop_first(const struct md_service_spec *s)
+{
+	return md_update_order_of(s) == MD_ORDER_STOP_FIRST;
+}
+
+static void spell_update(struct md_update_config *u, const struct md_update_config *like, bool implies_stop_first)
 {
 	spell_word(&u->failure_action, like ? &like->failure_action : NULL, MD_FAILURE_PAUSE);
-	if (like)
+	if (like && implies_stop_first)
 		spell_word(&u->order, &like->order, MD_ORDER_STOP_FIRST);
 }
 
@@ -64,9 +75,9 @@ static void spell_service(struct md_service_spec *s, const struct md_service_spe
 	static const struct md_endpoint_spec none; /* md_endpoint_equal takes a missing one for an empty one */
 	spell_task(&s->task, like ? &like->task : NULL);
 	if (s->update && (!like || like->update))
-		spell_update(s->update, like ? like->update : NULL);
+		spell_update(s->update, like ? like->update : NULL, true);
 	if (s->rollback && (!like || like->rollback))
-		spell_update(s->rollback, like ? like->rollback : NULL);
+		spell_update(s->rollback, like ? like->rollback : NULL, rollback_implies_stop_first(s));
 	if (!s->endpoint && like && like->endpoint && like->endpoint->mode == MD_ENDPOINT_VIP)
 		s->endpoint = sch_new(&md_endpoint_spec_schema);
 	if (s->endpoint)
@@ -86,7 +97,7 @@ void md_service_spec_name_orders(struct md_service_spec *s)
 {
 	if (s->update)
 		spell_word(&s->update->order, NULL, MD_ORDER_STOP_FIRST);
-	if (s->rollback)
+	if (s->rollback && rollback_implies_stop_first(s))
 		spell_word(&s->rollback->order, NULL, MD_ORDER_STOP_FIRST);
 }
 

@@ -158,7 +158,7 @@ static void an_update_waits_for_a_task_that_loads(void **)
 {
 	static const struct {
 		double delay, loads, second_after;
-	} rows[] = { { 45, 38, 45 }, { 60, 70, 70 }, { 3, 7, 7 }, { 3, 0, 3 } };
+	} rows[] = { { 45, 38, 45 }, { 60, 70, 70 }, { 3, 7, 7 }, { 3, 0, 5 }, { 6, 0, 6 } };
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct site *x = web_server(1, 2, false);
 		begin_update(x, MD_ORDER_STOP_FIRST, SECONDS(rows[i].delay), SECONDS(rows[i].loads));

@@ -74,7 +74,8 @@ static json_t *comparable(const json_t *spec)
 	drop_default(copy, "UpdateConfig.FailureAction", "pause");
 	drop_default(copy, "UpdateConfig.Order", "stop-first");
 	drop_default(copy, "RollbackConfig.FailureAction", "pause");
-	drop_default(copy, "RollbackConfig.Order", "stop-first");
+	if (!streq(js(copy, "UpdateConfig.Order"), "start-first"))
+		drop_default(copy, "RollbackConfig.Order", "stop-first");
 	drop_default(copy, "EndpointSpec.Mode", "vip");
 	for (size_t i = 0; i < json_array_size(jo(copy, "TaskTemplate.ContainerSpec.Mounts")); i++)
 		drop_default(json_array_get(jo(copy, "TaskTemplate.ContainerSpec.Mounts"), i),

@@ -303,7 +303,7 @@ def test_secrets_lie_sealed_on_disk(fresh_lab):
     words = "in-nobody's-file", "nor-this-config"
     l.docker(1, "secret", "create", "pw", "-", stdin=words[0])
     l.docker(1, "config", "create", "conf", "-", stdin=words[1])
-    tasks = l.create("--name", "web", "--mode", "global", "--secret", "pw", "--config", "conf", IMAGE, n=2)
+    tasks = l.create("--name", "web", "--mode", "global", "--secret", "pw", "--config", "conf", "--update-monitor", "1ms", IMAGE, n=2)
     shown = [l.docker(1, "swarm", "join-token", "-q", role).stdout.strip().rsplit("-", 1)[1] for role in ("worker", "manager")]
     here = lambda: [holds(l.state(k), *words, *shown) for k in l.nodes]
     assert here() == [[], []]

@@ -42,7 +42,7 @@ def test_loaded_once(fresh_lab):
     assert all(came(l, k)[IMAGE][1] > 1 << 20 for k in (2, 3)), l.log(2)
     assert not came(l, 1)
     # The second image has the same layer: only its configuration moves.
-    l.docker(1, "service", "update", "-q", "--image", IMAGE2, "web")
+    l.docker(1, "service", "update", "-q", "--update-monitor", "1ms", "--image", IMAGE2, "web")
     assert all(came(l, k)[IMAGE2][1] < 64 << 10 for k in (2, 3)), l.log(2)
     assert IMAGE2 in l.docker(3, "images", "--format", "{{.Repository}}:{{.Tag}}").stdout.split()
 

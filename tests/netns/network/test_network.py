@@ -189,7 +189,7 @@ def test_ingress_everywhere(lab):
                 assert r["client"].split(":")[0] == lab.addr(k), (k, a)
             out = lab.node_exec(k, sys.executable, "-c", UDP_ASK, a, "8053", "unconnected").stdout
             assert "said=hello1" in out, (k, a)
-    lab.meshctl(1, "service", "update", "-d", "--publish-rm", "8000", "--publish-rm", "8053:8000/udp", "web")
+    lab.meshctl(1, "service", "update", "-d", "--publish-rm", "8000", "--publish-rm", "8053:8000/udp", "--update-monitor", "1ms", "web")
     wait_for(lambda: lab.curl(f"http://{lab.addr(1)}:8080/", rc=None, m=2).returncode == 7, 30, "the port to be closed")
 
 

@@ -3,6 +3,7 @@
 
 #include "base/os/clock.h"
 #include "control/manager/feature/feature.h"
+#include "control/model/implied.h"
 
 const struct md_update_config update_defaults = {
 	.parallelism = 1, .failure_action = MD_FAILURE_PAUSE, .monitor = 5 * NS_PER_SEC, .order = MD_ORDER_STOP_FIRST
@@ -30,8 +31,28 @@ const struct md_update_config *update_config_of(const struct md_service *svc)
 	return c ?: &update_defaults;
 }
 
+/* The spec that a rollback undoes is the newest one in the history. */
+static int undone_order(const struct md_service *svc)
+{
+	SCH_LOCAL(md_service_spec, undone);
+	const struct md_earlier_spec *newest = svc->earlier.n ? &svc->earlier.v[svc->earlier.n - 1] : NULL;
+
+	if (!newest || sch_decode(&md_service_spec_schema, &undone, newest->spec.p, newest->spec.n))
+		return md_update_order_of(&svc->spec);
+	return md_update_order_of(&undone);
+}
+
+static int order_of(const struct md_service *svc)
+{
+	if (!update_rolls_back(update_state_of(svc)))
+		return md_update_order_of(&svc->spec);
+	if (svc->spec.rollback && svc->spec.rollback->order)
+		return svc->spec.rollback->order;
+	return undone_order(svc);
+}
+
 bool update_starts_first(const struct md_service *svc)
 {
-	return md_service_mode_of(&svc->spec) < MD_MODE_REPLICATED_JOB &&
-	       update_config_of(svc)->order == MD_ORDER_START_FIRST && !service_is(svc, SERVICE_EXCLUSIVE);
+	return md_service_mode_of(&svc->spec) < MD_MODE_REPLICATED_JOB && order_of(svc) == MD_ORDER_START_FIRST &&
+	       !service_is(svc, SERVICE_EXCLUSIVE);
 }

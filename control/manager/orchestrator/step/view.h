@@ -52,6 +52,7 @@ struct reconcile {
 	bool created;                /* this step has created a task, which views and slots do not have */
 	/* the current update: */
 	bool updating, rolling_back, paused;
+	bool untried; /* The first new task has yet to outlast the monitor period. */
 	const struct md_update_config *config;
 	struct pace pace;
 	struct census census; /* It is zero without mesh.ready. */

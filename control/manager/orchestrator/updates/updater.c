@@ -346,6 +346,29 @@ static bool is_surplus(const struct reconcile *rec, const struct slot *s)
 	return true;
 }
 
+/* The leader does not know whether an image has a health check. */
+static bool names_health_check(const struct md_service_spec *spec)
+{
+	const struct md_health *h = spec->task.container ? spec->task.container->health : NULL;
+	return h && h->test.n && !streq(h->test.v[0], "NONE");
+}
+
+/* Has no task shown yet that the new spec stays up, while its failure would still halt the update? */
+static bool is_untried(struct reconcile *rec)
+{
+	if (names_health_check(&rec->svc->spec) || rec->config->failure_action == MD_FAILURE_CONTINUE)
+		return false;
+
+	VEC_EACH(&rec->slots, const struct slot, s) {
+		const struct md_task *t = s->good ? s->good->t : NULL;
+		if (!t || !counts(rec, t))
+			continue;
+		if (!is_monitored(rec, t) || rec->orch->now - up_since(rec, t) >= monitor_of(rec->config))
+			return false;
+	}
+	return true;
+}
+
 /* Has the slot a task with the new spec that the update waits for, until it has been up for the update's delay? */
 static bool occupies(struct reconcile *rec, struct slot *s)
 {
@@ -366,8 +389,8 @@ static bool occupies(struct reconcile *rec, struct slot *s)
 	if (update_lets_load(rec, t))
 		return true;
 	int64_t wait = rec->config->delay;
-	/* With a short delay, each attempt would stop another replica before the crash repeats. */
-	if (wait < monitor_of(rec->config) && follows_crash(rec, s))
+	/* With a short delay, the update would stop another replica before a crash comes, or repeats. */
+	if (wait < monitor_of(rec->config) && (rec->untried || follows_crash(rec, s)))
 		wait = monitor_of(rec->config);
 	int64_t until = up_since(rec, t) + wait;
 	if (until > rec->orch->now)
@@ -430,6 +453,7 @@ void update_count(struct reconcile *rec)
 	if (!rec->updating)
 		return;
 
+	rec->untried = is_untried(rec);
 	bool starts_first = update_starts_first(rec->svc);
 	VEC_EACH(&rec->slots, struct slot, s)
 		if (!s->surplus)
@@ -517,11 +541,29 @@ static void complete_if_done(struct reconcile *rec)
 	free(TAKE(orch_edit_service(rec->orch, rec->svc->meta.id)->ready_before));
 }
 
+/* Is a first new task up, while an old one has yet to get a successor? */
+static bool awaits_first_task(const struct reconcile *rec)
+{
+	bool watched = false, held = false;
+	if (!rec->updating || !rec->untried)
+		return false;
+
+	VEC_EACH(&rec->slots, const struct slot, s) {
+		watched = watched || (s->good && counts(rec, s->good->t));
+		held = held || (s->outdated && s->phase == SLOT_STEADY && task_up(s->outdated->t));
+	}
+	return watched && held;
+}
+
 /* The message keeps its beginning, which may give the reason for a rollback. */
 static void tell_wait(struct reconcile *rec)
 {
 	const struct md_update_status *u = rec->svc->update_status;
 	(void)readiness_restored(rec); /* It sets rec->waits if too few are ready. */
+	char time[CLOCK_TEXT_MAX];
+	if (!rec->waits && awaits_first_task(rec))
+		rec->waits = xasprintf("the first new task to stay up for %s",
+		                       duration_format(MAX(monitor_of(rec->config), rec->config->delay), time));
 	if (!u->message || (!rec->waits && !u->waits_at))
 		return;
 

@@ -78,6 +78,20 @@ static void another_spelling_is_no_change(void **)
 	}
 }
 
+static void a_rollback_beside_start_first_gets_no_order(void **)
+{
+	static const char unset[] = "{'UpdateConfig':{'Order':'start-first'},'RollbackConfig':{}}";
+	static const char given[] = "{'UpdateConfig':{'Order':'start-first'},'RollbackConfig':{'Order':'stop-first'}}";
+	static const char *const rows[][2] = { { unset, given }, { given, unset }, { unset, unset } };
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		struct md_service_spec *stored = spec_of(rows[i][0]), *s = spec_of(rows[i][1]);
+		md_service_spec_spell_like(s, stored);
+		md_service_spec_name_orders(s);
+		assert_spec(s, rows[i][1]);
+		sch_free(&md_service_spec_schema, stored);
+	}
+}
+
 static void a_missing_endpoint_spec_means_vip(void **)
 {
 	const char *const texts[] = {
@@ -97,6 +111,7 @@ int main(void)
 	const struct CMUnitTest tests[] = { cmocka_unit_test(answers_name_what_is_implied),
 		                            cmocka_unit_test(an_order_that_was_stored_empty_reads_as_before),
 		                            cmocka_unit_test(another_spelling_is_no_change),
+		                            cmocka_unit_test(a_rollback_beside_start_first_gets_no_order),
 		                            cmocka_unit_test(a_missing_endpoint_spec_means_vip) };
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
