@@ -484,7 +484,7 @@ static const struct flag update_flags[] = {
 	{ "availability", 0, F_STR, NULL, NULL, "Availability of the node (\"active\", \"pause\", \"drain\")",
 	  "active pause drain" },
 	{ "dry-run", 0, F_BOOL, NULL, NULL, "Only say what a drain would do with the node's data" },
-	{ "force", 0, F_BOOL, NULL, NULL, "Let a drain also stop the tasks whose data no other node can take" },
+	{ "force", 0, F_BOOL, NULL, NULL, "Let a drain also stop the tasks that no other node can take" },
 	{ "label-add", 0, F_LIST, NULL, NULL, "Add or update a node label (\"key=value\")" },
 	{ "label-rm", 0, F_LIST, NULL, NULL, "Remove a node label if exists" },
 	{ "manager-candidate", 0, F_BOOL, NULL, NULL,

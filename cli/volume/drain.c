@@ -71,6 +71,9 @@ int drain_print_plan(struct cli *c, const char *ref, bool stops, FILE *to, struc
 		        stops ? "stops, and waits for the node" : "keeps running there");
 	EACH(note, jo(plan, "Members"))
 		fprintf(to, "Stateful service %s\n", json_string_value(note) ?: "");
+	EACH(name, jo(plan, "LastReplicas"))
+		fprintf(to, "No other node can take service %s, so %s\n", js(name, ""),
+		        stops ? "it stops." : "its last replica keeps running there. To stop it: --force");
 	return (int)(moves + left + folders);
 }
 

@@ -47,7 +47,8 @@ int migrate_state_name(struct options *o, struct mesh_err *err)
 			o->config, o->state, dir);
 
 	log_warn("the state stays where an earlier version put it, which took quotes and comments as part of the name "
-	         "used='%s' configured='%s' mend=drain the node, stop meshd, and move the first to the second",
+	         "used='%s' configured='%s' mend=drain the node with --force, stop meshd, and move the first to the "
+	         "second",
 	         dir, o->state);
 	o->state = dir;
 	return 0;

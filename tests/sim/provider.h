@@ -387,7 +387,7 @@ static void report_data(struct server *s, bool has)
 static struct shape {
 	int gigabytes;
 	const char *constraint, *label, *value, *bind;
-	bool global, job, first;
+	bool global, job, first, serves;
 } shape;
 
 static void set_shape(struct md_service_spec *s)
@@ -398,6 +398,8 @@ static void set_shape(struct md_service_spec *s)
 		s->mode.replicated_job = XNEW(struct md_replicated_job);
 	if (shape.label)
 		smap_set(&s->labels, shape.label, shape.value);
+	if (shape.serves)
+		publish(s);
 	if (shape.bind)
 		*LIST_ADD(&s->task.container->mounts) =
 			(struct md_mount){ MD_MOUNT_BIND, xstrdup(shape.bind), xstrdup("/data") };

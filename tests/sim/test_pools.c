@@ -325,7 +325,7 @@ STORY(a_restored_swarm_touches_no_machine)
 
 STORY(an_only_task_serves_until_its_successor_does)
 {
-	begin_unneeded((struct shape){ 1 });
+	begin_unneeded((struct shape){ 1, .serves = true });
 	cloud.check = web_serves;
 	cloud.slow = "web";
 	run(55);
@@ -337,6 +337,22 @@ STORY(an_only_task_serves_until_its_successor_does)
 	cloud.slow = NULL;
 	RUN_UNTIL(30, !paid("p"));
 	MUST(store_count(cloud.w.s, STORE_NODE) == 1);
+}
+
+static void web_runs_once(void)
+{
+	size_t n = 0;
+	STORE_EACH(cloud.w.s, STORE_TASK, struct md_task, t)
+		n += streq(t->service_name, "web") && t->desired_state >= MD_TASK_RUNNING && !md_task_ended(t);
+	MUST(n <= 1);
+}
+
+STORY(an_only_worker_ends_before_its_successor_starts)
+{
+	begin_unneeded((struct shape){ 1 });
+	cloud.check = web_runs_once;
+	RUN_UNTIL(200, !paid("p"));
+	MUST(running("web") == 1);
 }
 
 static void pod_serves(void)
@@ -353,7 +369,7 @@ static void pod_serves(void)
 STORY(a_pod_gets_one_machine_and_leaves_it_whole)
 {
 	begin_full(0, 3);
-	add_service("web", 1, (struct shape){ 4, .label = MD_LABEL_POD, .value = "shop" });
+	add_service("web", 1, (struct shape){ 4, .label = MD_LABEL_POD, .value = "shop", .serves = true });
 	add_service("cache", 1, (struct shape){ 4, .label = MD_LABEL_POD, .value = "shop" });
 	RUN_UNTIL(20, running("web") && running("cache"));
 	cloud.check = pod_serves;
@@ -469,7 +485,7 @@ STORY(a_promotion_ends_a_drain)
 
 STORY(an_evicted_machine_is_replaced_first)
 {
-	begin_unneeded((struct shape){ 1, IN_POOL });
+	begin_unneeded((struct shape){ 1, IN_POOL, .serves = true });
 	cloud.check = web_serves;
 	MUST(!ask_removal("p", SERVER(0)->name, false));
 	RUN_UNTIL(60, SERVER(0)->removed);
@@ -640,6 +656,7 @@ int main(void)
 		TEST(the_last_answer_of_a_dead_machine_counts_and_a_new_leader_has_none),
 		TEST(a_restored_swarm_touches_no_machine),
 		TEST(an_only_task_serves_until_its_successor_does),
+		TEST(an_only_worker_ends_before_its_successor_starts),
 		TEST(a_pod_gets_one_machine_and_leaves_it_whole),
 		TEST(machines_do_not_count_on_the_same_room),
 		TEST(a_load_that_comes_and_goes_keeps_its_machines),

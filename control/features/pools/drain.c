@@ -7,6 +7,7 @@
 #include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/model/network/address.h"
 #include "control/model/labels/pod.h"
+#include "control/model/volumes/volumes.h"
 
 #define PATIENCE (1800 * NS_PER_SEC)
 #define FORCED_PATIENCE (30 * NS_PER_SEC)
@@ -183,6 +184,16 @@ bool drain_survey(struct pool *p, struct md_machine *m, struct machine_memory *m
 	return !mem->found;
 }
 
+/* The machine is deleted soon, so a task that no other node takes had better end in order. */
+static void force_drain(struct pool *p, const struct md_machine *m)
+{
+	if (streq(smap_get(&pool_node(p, m)->spec.labels, MD_LABEL_DRAIN), MD_DRAIN_STOP))
+		return;
+
+	struct md_node *n = pool_set_node(p, m, MD_AVAIL_DRAIN);
+	smap_set(&n->spec.labels, MD_LABEL_DRAIN, MD_DRAIN_STOP);
+}
+
 static void step_stopping(struct pool *p, struct md_machine *m, struct machine_memory *mem)
 {
 	const struct store *s = p->all->orch->s;
@@ -192,6 +203,7 @@ static void step_stopping(struct pool *p, struct md_machine *m, struct machine_m
 	                                 ?: in_use(s, m->node.s);
 	str_set(&m->reason, waits ?: mem->found);
 	if (forced) {
+		force_drain(p, m);
 		if (!waits || clock - mem->since >= FORCED_PATIENCE)
 			pool_give_back(p, m, NULL);
 	} else if (waits) {

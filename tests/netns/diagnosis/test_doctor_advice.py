@@ -52,7 +52,7 @@ def test_a_drain_moves_the_subnet_of_tasks_without_a_network(network: Network) -
     n1.ip("link add other type bridge")
     n1.set_up("other", "172.18.0.1/16")
     with remedy(n1, "another program has a route"):
-        n1.meshctl("node", "update", "--availability", "drain", "n1")
+        n1.meshctl("node", "update", "--availability", "drain", "--force", "n1")
     n1.meshctl("node", "update", "--availability", "active", "n1")
     assert "172.18." not in cluster.task("web").ip("addr")
 

@@ -66,6 +66,24 @@ def test_drained_node_loses_nothing(lab):
     assert r["failed"] == []
 
 
+def test_the_only_replica_serves_until_another_node_has_one(lab):
+    [old] = lab.create("--name", "web", "-p", "8080:8000", "--constraint", "node.hostname!=n1", "--constraint", "node.hostname!=n2", IMAGE)
+    lab.meshctl(1, "node", "update", "--availability", "pause", "n2")
+    said = lab.meshctl(1, "node", "update", "--availability", "drain", "--dry-run", "n3").stdout
+    assert "No other node can take service web, so its last replica keeps running there" in said
+
+    lab.meshctl(1, "service", "update", "-q", "--constraint-rm", "node.hostname!=n2", "--update-monitor", "1ms", "web")
+    load = lab.load(*targets(lab))
+    lab.docker(1, "node", "update", "--availability", "drain", "n3")
+    wait_for(lambda: "the drain waits for the new task of web.1" in lab.meshctl(1, "why", "web", rc=None).stdout, 20, "the reason")
+    assert [t["ID"] for t in lab.running("web")] == [old["ID"]]
+
+    lab.meshctl(1, "node", "update", "--availability", "active", "n2")
+    wait_for(lambda: [lab.node_number(t) for t in lab.running("web")] == [2], 40, "the task to move")
+    load.more(20)
+    assert load.stop()["failed"] == []
+
+
 def test_task_stopped_by_hand_loses_only_what_was_open(lab):
     """After `docker stop` of a task's container, only open requests may fail."""
     ts = lab.create("--name", "web", "--replicas", "3", "-p", "8080:8000", "--restart-delay", "0s", IMAGE, n=3)

@@ -8,6 +8,7 @@
 #include "base/os/clock.h"
 #include "control/features/volumes/api/handlers.h"
 #include "control/features/volumes/copies/users.h"
+#include "control/manager/orchestrator/services/last_replica.h"
 #include "control/manager/orchestrator/tasks/apart.h"
 
 struct plan_writer {
@@ -159,6 +160,11 @@ void api_mesh_drain_plan(struct req *r)
 	apart_drain_notes(r->store, n, &members);
 	if (members.n)
 		jw_kstrs(&x.w, "Members", &members);
+
+	CLEAN_STRS struct str_list last = { 0 };
+	last_replica_forecast(r->store, n, &last);
+	if (last.n)
+		jw_kstrs(&x.w, "LastReplicas", &last);
 
 	strs_clear(&x.planned);
 	req_reply_close(r, 200, &x.w);

@@ -36,7 +36,7 @@ static bool is_awaited(const struct md_service *svc, const struct md_task *mate,
 		return !ID_EQ(stop->successor->node, mate->node) && task_ready(mate);
 	if (rank_of(mate) == RANK_MEMBER)
 		return stop->cause == MD_STOP_DRAIN || stop->cause == MD_STOP_SCALE || stop->cause == MD_STOP_REBOOT;
-	return stop->cause == MD_STOP_DRAIN && !update_starts_first(svc);
+	return stop->cause == MD_STOP_DRAIN && !stop->overlaps && !update_starts_first(svc);
 }
 
 const struct md_task *mate_leaving_first(const struct store_tx *tx, const struct stop *stop)

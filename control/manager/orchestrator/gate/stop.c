@@ -48,7 +48,7 @@ void update_note_wait(struct reconcile *rec, enum md_stop_cause cause, const str
 	rec->waits_reason = verdict->reason;
 }
 
-static void store_wait(struct reconcile *rec, struct view *v, enum md_stop_cause cause, const struct verdict *verdict)
+void view_note_wait(struct reconcile *rec, struct view *v, enum md_stop_cause cause, const struct verdict *verdict)
 {
 	CLEAN_FREE char *text = gate_text(rec->orch->s, cause, verdict);
 	struct md_stop_wait wait = { .cause = (int)cause, .reason = (int)verdict->reason, .text = text };
@@ -87,7 +87,7 @@ struct verdict view_ask(struct reconcile *rec, struct view *v, struct stop stop)
 		update_note_wait(rec, stop.cause, &verdict);
 	bool is_ordinary = stop.cause == MD_STOP_UPDATE && verdict.reason != MD_WAIT_MEMBER;
 	if (!is_ordinary)
-		store_wait(rec, v, stop.cause, &verdict);
+		view_note_wait(rec, v, stop.cause, &verdict);
 	return verdict;
 }
 

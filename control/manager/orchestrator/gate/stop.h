@@ -22,6 +22,8 @@ struct verdict view_ask(struct reconcile *rec, struct view *v, struct stop stop)
 struct verdict view_stop(struct reconcile *rec, struct view *v, struct stop stop, int desired);
 /* The cause must be a forced one. */
 void view_force(struct reconcile *rec, struct view *v, enum md_stop_cause cause, int desired);
+/* Shows the verdict in the task, until a step has no such reason. */
+void view_note_wait(struct reconcile *rec, struct view *v, enum md_stop_cause cause, const struct verdict *verdict);
 /* Shows the verdict in the status of the update, unless that has a reason to wait already. */
 void update_note_wait(struct reconcile *rec, enum md_stop_cause cause, const struct verdict *verdict);
 /* Takes the waits out of the tasks for which this step has had no refusal. */

@@ -4,6 +4,7 @@
 #include "control/manager/allocator/lan.h"
 #include "control/manager/orchestrator/placement/home.h"
 #include "control/manager/orchestrator/placement/overlap.h"
+#include "control/manager/orchestrator/services/last_replica.h"
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/tasks/leaving.h"
@@ -238,16 +239,26 @@ static struct view *restarted(const struct slot *s)
 }
 
 /* With stop-first: the old task that keeps running until its successor is prepared, or NULL. */
-static struct view *predecessor(const struct slot *s)
+static struct view *predecessor(const struct reconcile *rec, const struct slot *s)
 {
 	struct view *old = s->outdated ?: restarted(s);
+	if (!old && last_replica_stays(rec, s))
+		old = s->stranded;
 	return old && task_started(old->t) ? old : NULL;
 }
 
 static bool start_first(const struct reconcile *rec, const struct slot *s)
 {
-	return (s->moving && !restarted(s) && !service_is(rec->svc, SERVICE_ONE_WRITER)) ||
-	       update_starts_first(rec->svc) || leaving_serves_on(rec, s);
+	if (last_replica_is_given_up(rec, s))
+		return false;
+	if (update_starts_first(rec->svc))
+		return true;
+	if (s->moving)
+		return !restarted(s) && !service_is(rec->svc, SERVICE_ONE_WRITER) &&
+		       !leaving_runs_alone(rec, s->stranded->t);
+	if (leaving_task(s))
+		return leaving_overlaps(rec, s);
+	return last_replica_overlaps(rec, s);
 }
 
 /* The slot has no wanted task. */
@@ -282,7 +293,7 @@ static void decide_empty(struct reconcile *rec, struct slot *s)
  */
 static bool replace(struct reconcile *rec, struct slot *s, bool first)
 {
-	struct view *stays = first ? elder(s) : predecessor(s);
+	struct view *stays = first ? elder(s) : predecessor(rec, s);
 	if (!retire_others(rec, s, stays, NULL))
 		return false;
 	if (!first && !stays) {
@@ -307,7 +318,8 @@ static bool replace(struct reconcile *rec, struct slot *s, bool first)
 static void hand_over(struct reconcile *rec, struct slot *s, struct view *old)
 {
 	const struct md_task *t = s->good->t;
-	if (rec->paused) {
+	bool leaves_node = old != s->outdated && old != restarted(s);
+	if (rec->paused && !leaves_node) {
 		(void)retire_others(rec, s, old, NULL);
 		return;
 	}
@@ -320,9 +332,9 @@ static void hand_over(struct reconcile *rec, struct slot *s, struct view *old)
 	bool prepared = t->status.state >= MD_TASK_READY || overlap_lacks_address(rec->orch, t, old->t);
 	bool served = task_up(old->t);
 	struct stop stop = retire_question(rec, s, old);
-	stop.pace = rec->updating ? &rec->pace : NULL;
+	stop.pace = rec->updating && !leaves_node ? &rec->pace : NULL;
 
-	bool stops = prepared && at <= rec->orch->now;
+	bool stops = prepared && at <= rec->orch->now && !(leaves_node && last_replica_awaited(rec, s));
 	const struct verdict verdict = stops ? view_stop(rec, old, stop, MD_TASK_SHUTDOWN) : view_ask(rec, old, stop);
 	if (stops && served && !verdict.reason)
 		slot_enter(rec, s, SLOT_REPLACING);
@@ -344,11 +356,12 @@ static void decide_good(struct reconcile *rec, struct slot *s)
 {
 	const struct md_task *t = s->good->t;
 	bool first = start_first(rec, s) && !t->no_room, waits = t->desired_state < MD_TASK_RUNNING;
-	if (waits && !first && predecessor(s)) {
-		hand_over(rec, s, predecessor(s));
+	if (waits && !first && predecessor(rec, s)) {
+		hand_over(rec, s, predecessor(rec, s));
 		return;
 	}
-	bool takes_over = task_up(t) && (!(s->moving || leaving_task(s)) || pod_is_up(rec->orch, t));
+	bool moves = s->moving || leaving_task(s) || last_replica_stays(rec, s);
+	bool takes_over = task_up(t) && (!moves || pod_is_up(rec->orch, t));
 	if (!retire_others(rec, s, s->good, first ? elder(s) : NULL))
 		return;
 	if (first && takes_over && elder(s))
@@ -440,6 +453,7 @@ void slot_decide(struct reconcile *rec, struct slot *s)
 		decide_stranded(rec, s);
 	else
 		decide_empty(rec, s);
+	last_replica_explain_wait(rec, s);
 }
 
 /* ---- history ---- */

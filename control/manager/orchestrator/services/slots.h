@@ -8,6 +8,7 @@
  *   good task (current spec, usable node) -> the others are stopped once it is prepared, with start-first once it is up
  *   only outdated tasks                   -> get a successor when the update's limit allows it
  *   only tasks on unusable nodes          -> replaced now; a lost one, or a job's, if the restart policy allows it
+ *   the last replica, on a drained node   -> stays until its successor is up or prepared (last_replica.h)
  *   a task on a machine that shuts down   -> stays until its successor is up, or stops last (leaving.h)
  * A task that must wait (restart delay, old task still there) is created with the desired state READY. Its node pulls
  * the image and checks the mounts; then it is prepared. It gets RUNNING when its time has come.

@@ -5,6 +5,7 @@
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/model/labels/pod.h"
+#include "control/model/labels/ready.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/nodes/replace.h"
 #include "control/manager/orchestrator/gate/stop.h"
@@ -22,10 +23,32 @@ bool leaving_may_overlap(const struct md_service *svc)
 	       md_replace_after(&svc->spec.labels) != MD_REPLACE_NEVER;
 }
 
-bool leaving_serves_on(const struct reconcile *rec, const struct slot *s)
+static bool takes_clients(const struct md_task *t)
 {
-	const struct md_task *t = leaving_task(s);
-	if (!t || rec->mode != MD_MODE_REPLICATED || !task_started(t) || !leaving_may_overlap(rec->svc))
+	return t->endpoint.ports.n || md_task_on_ingress(t) || t->status.listens.n ||
+	       md_ready_command(&t->service_labels);
+}
+
+bool leaving_runs_alone(const struct reconcile *rec, const struct md_task *t)
+{
+	if (md_service_wanted(rec->svc) > 1 || takes_clients(t))
+		return false;
+	if (!md_pod_name(&t->service_labels))
+		return true;
+
+	struct store_list here = store_tasks_of_node(rec->orch->s, t->node.s);
+	for (size_t i = 0; i < here.n; i++)
+		if (md_pod_mates(t, here.v[i]) && !md_task_ended(here.v[i]) && takes_clients(here.v[i]))
+			return false;
+	return true;
+}
+
+bool leaving_overlaps(const struct reconcile *rec, const struct slot *s)
+{
+	const struct md_task *t = s->stranded->t;
+	if (rec->mode != MD_MODE_REPLICATED || !task_started(t))
+		return false;
+	if (!leaving_may_overlap(rec->svc) || leaving_runs_alone(rec, t))
 		return false;
 	/* Two versions run together only if the order of updates allows it. */
 	if (s->outdated || !orch_task_current(rec->orch, rec->svc, t))
@@ -40,8 +63,7 @@ bool leaving_serves_on(const struct reconcile *rec, const struct slot *s)
 
 /* ---- tasks that stay ---- */
 
-/* Has a successor of the slot's task found no node, or failed? */
-static bool in_vain(const struct reconcile *rec, const struct slot *s)
+bool leaving_in_vain(const struct reconcile *rec, const struct slot *s)
 {
 	for (const struct view *v = s->stranded + 1; v < s->v + s->n; v++) {
 		if (v->deleted || !orch_task_current(rec->orch, rec->svc, v->t))
@@ -101,7 +123,7 @@ static bool stays(struct reconcile *rec, struct slot *s)
 	struct view *v = s->stranded;
 	if (v->t->stays)
 		return true;
-	if (s->num && !is_bound(rec, v->t) && !in_vain(rec, s) && (s->good || has_other_node(rec)))
+	if (s->num && !is_bound(rec, v->t) && !leaving_in_vain(rec, s) && (s->good || has_other_node(rec)))
 		return false;
 	struct md_task *e = orch_edit_task(rec->orch, v->t->meta.id);
 	e->stays = true;
@@ -118,7 +140,7 @@ bool leaving_holds(struct reconcile *rec, struct slot *s)
 	bool may_stay = md_node_expected(n) && task_started(t);
 	if (may_stay && t->job_iteration)
 		return true;
-	if (!(may_stay ? stays(rec, s) : in_vain(rec, s)))
+	if (!(may_stay ? stays(rec, s) : leaving_in_vain(rec, s)))
 		return false;
 
 	if (!may_stay || !others_go_first(rec, t)) {

@@ -11,8 +11,12 @@
 const struct md_task *leaving_task(const struct slot *s);
 /* May a task of the service run beside its successor on another node? */
 bool leaving_may_overlap(const struct md_service *svc);
-/* Does that task serve until its successor is up, whatever the order of the service's updates? */
-bool leaving_serves_on(const struct reconcile *rec, const struct slot *s);
+/* Is it a single replica that takes no clients? Nothing shows that its program may run twice, and no client misses it. */
+bool leaving_runs_alone(const struct reconcile *rec, const struct md_task *t);
+/* May the slot's stranded task serve until its successor is up, whatever the order of the service's updates? */
+bool leaving_overlaps(const struct reconcile *rec, const struct slot *s);
+/* Has a successor of the slot's stranded task found no node, or failed? */
+bool leaving_in_vain(const struct reconcile *rec, const struct slot *s);
 /* True: the slot's task stays for now, and nothing else is to be decided. Stops a task whose turn has come. */
 bool leaving_holds(struct reconcile *rec, struct slot *s);
 /* A task has changed. If it has kept others on its machine from stopping, their services are checked again. */

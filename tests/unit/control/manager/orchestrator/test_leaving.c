@@ -65,16 +65,19 @@ static void mounts(struct md_service_spec *s, int type, const char *source, bool
 
 static void writes_volume(struct md_service_spec *s)
 {
+	publish(s);
 	mounts(s, MD_MOUNT_VOLUME, "rows", false);
 }
 
 static void writes_folder(struct md_service_spec *s)
 {
+	publish(s);
 	mounts(s, MD_MOUNT_BIND, "/mnt/nfs", false);
 }
 
 static void reads_folder(struct md_service_spec *s)
 {
+	publish(s);
 	mounts(s, MD_MOUNT_BIND, "/mnt/nfs", true);
 }
 
@@ -96,8 +99,13 @@ static void who_stays(void **)
 		void (*set)(struct md_service_spec *);
 		bool stays;
 	} table[] = {
-		{ NULL, true },           { reads_folder, true }, { writes_volume, false },
-		{ writes_folder, false }, { job, true },          { pinned_and_starts_first, false },
+		{ publish, true },
+		{ NULL, false },
+		{ reads_folder, true },
+		{ writes_volume, false },
+		{ writes_folder, false },
+		{ job, true },
+		{ pinned_and_starts_first, false },
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
 		struct world w;
@@ -111,7 +119,7 @@ static void who_stays(void **)
 static void a_failed_successor_ends_the_wait(void **)
 {
 	struct world w;
-	begin(&w, NULL, NULL);
+	begin(&w, publish, NULL);
 	successor_is(&w, "a", MD_TASK_REJECTED, MD_TRAFFIC_NONE);
 	assert_false(old_stays(&w, "a"));
 	world_run_for(&w, 60 * NS_PER_SEC);
@@ -148,7 +156,7 @@ static void the_failed_task_of_an_update_that_was_taken_back_is_no_successor(voi
 static void so_does_the_shutdown_of_the_last_node(void **)
 {
 	struct world w;
-	begin(&w, NULL, NULL);
+	begin(&w, publish, NULL);
 	shut_down(&w, "n1");
 	assert_false(old_stays(&w, "a"));
 	world_close(&w);
@@ -162,6 +170,7 @@ static void in_pod(struct md_service_spec *s)
 static void in_pod_after_a(struct md_service_spec *s)
 {
 	in_pod(s);
+	publish(s);
 	smap_set(&s->labels, MD_LABEL_POD_AFTER, "a");
 }
 
