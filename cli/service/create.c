@@ -82,8 +82,8 @@ static const struct flag create_flags[] = {
 	{ "rollback-max-failure-ratio", 0, F_FLOAT, NULL, "0", "Failure rate to tolerate during a rollback" },
 	{ "rollback-monitor", 0, F_DURATION, NULL, "5s",
 	  "Duration after each task rollback to monitor for failure (ns|us|ms|s|m|h)" },
-	{ "rollback-order", 0, F_STR, NULL, "stop-first", "Rollback order (\"start-first\", \"stop-first\")",
-	  "start-first stop-first" },
+	{ "rollback-order", 0, F_STR, NULL, NULL,
+	  "Rollback order (\"start-first\", \"stop-first\"; default: that of the update)", "start-first stop-first" },
 	{ "rollback-parallelism", 0, F_UINT, NULL, "1",
 	  "Maximum number of tasks rolled back simultaneously (0 to roll back all at once)" },
 	{ "secret", 0, F_LIST, "secret", NULL, "Specify secrets to expose to the service", "secret" },
@@ -235,6 +235,23 @@ static void print_warnings(const json_t *answer, const char *unpinned)
 		        unpinned, unpinned);
 }
 
+/* A command that waits fails if the tag may have moved in its registry. had: the service's image, or "". */
+static int pin_image(struct cli *c, json_t *spec, const char *headers, const char *had, bool *pinned,
+                     struct mesh_err *err)
+{
+	struct mesh_err why = { 0 };
+
+	*pinned = flag_bool(c, "no-resolve-image") ? service_tag_image(spec)
+	                                           : service_resolve_image(c, spec, headers, &why);
+	const char *image = js(spec, "TaskTemplate.ContainerSpec.Image");
+	if (*pinned || flag_bool(c, "detach") || !service_image_is_from_registry(c, image, had))
+		return 0;
+	return mesh_fail(err, MESH_E_RUNTIME,
+	                 "nothing was changed, because the registry did not say which image %s is now: %.300s. Try "
+	                 "again when it does, or %s",
+	                 image, why.msg, *had ? "leave out --image" : "add --no-resolve-image");
+}
+
 static int run_create(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN spec = NULL;
@@ -246,9 +263,11 @@ static int run_create(struct cli *c, struct mesh_err *err)
 		rc = service_references(c, spec, err);
 	if (!rc)
 		rc = service_credentials(c, js(spec, "TaskTemplate.ContainerSpec.Image"), &headers, err);
+	bool pinned = false;
+	if (!rc)
+		rc = pin_image(c, spec, headers, "", &pinned, err);
 	if (rc < 0)
 		return rc;
-	bool pinned = flag_bool(c, "no-resolve-image") ? service_tag_image(spec) : service_pin_image(c, spec, headers);
 	CLEAN_FREE char *text = json_line(spec);
 	struct http_request req = {
 		.method = "POST", .path = "/services/create", .body = text, .body_len = strlen(text), .headers = headers
@@ -320,9 +339,10 @@ static int run_update(struct cli *c, struct mesh_err *err)
 		return rc;
 	bool pinned = true;
 	if (flag_given(c, "image"))
-		pinned = flag_bool(c, "no-resolve-image")
-		                 ? service_tag_image(spec)
-		                 : service_pin_image(c, spec, headers) || keep_digest(spec, had);
+		rc = pin_image(c, spec, headers, had, &pinned, err);
+	if (rc)
+		return rc;
+	pinned = pinned || keep_digest(spec, had);
 	findings_warn_of_files(c, "service", js(service, "ID"));
 	CLEAN_FREE char *text = json_line(spec);
 	path = xasprintf("/services/%s/update?%sversion=%lld", js(service, "ID"),

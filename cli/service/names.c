@@ -107,9 +107,32 @@ bool service_tag_image(json_t *spec)
 	return true;
 }
 
-bool service_pin_image(struct cli *c, json_t *spec, const char *headers)
+/* An image that was built or loaded is pinned by its id. */
+static bool is_pinned_by_registry(struct cli *c, const char *image, const char *had)
 {
-	return service_resolve_image(c, spec, headers, NULL);
+	JSON_CLEAN found = NULL;
+
+	if (!starts_with(had, image) || had[strlen(image)] != '@')
+		return false;
+	const char *digest = had + strlen(image) + 1;
+	return api_get(c, &found, NULL, "/images/%s/json", digest) || !streq(js(found, "Id"), digest);
+}
+
+bool service_image_is_from_registry(struct cli *c, const char *image, const char *had)
+{
+	JSON_CLEAN found = NULL;
+	const char *tag = strrchr(image, ':');
+
+	if (is_pinned_by_registry(c, image, had))
+		return true;
+	if (!tag || api_get(c, &found, NULL, "/images/%s/json", image))
+		return false;
+
+	CLEAN_FREE char *repository = xasprintf("%.*s@", (int)(tag - image), image);
+	EACH(digest, jo(found, "RepoDigests"))
+		if (starts_with(js(digest, ""), repository))
+			return true;
+	return false;
 }
 
 bool service_resolve_image(struct cli *c, json_t *spec, const char *headers, struct mesh_err *why)

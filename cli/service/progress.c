@@ -64,8 +64,9 @@ struct watch {
 	struct cli *c;
 	struct screen screen;
 	struct reporter *reporter;
-	bool warned;   /* that the wait goes on */
-	int64_t began; /* mono_ns */
+	bool told_wait; /* The screen says what the update waits for. */
+	bool warned;    /* that the wait goes on */
+	int64_t began;  /* mono_ns */
 	const char *name;
 	json_t *service, *tasks, *nodes;
 	struct map slots; /* slot number as text -> line number */
@@ -411,6 +412,21 @@ static bool is_unreached(struct watch *w)
 	return reporter_find(w->reporter, name, UNREACHED);
 }
 
+/* A task may fail just after its update has completed. */
+static bool has_crashed(struct watch *w)
+{
+	bool failed = false;
+
+	if (fetch_rest(w, NULL))
+		return true;
+	EACH(t, w->tasks) {
+		if (is_running(t) || streq(js(t, "Status.State"), "complete"))
+			return false;
+		failed = failed || streq(js(t, "Status.State"), "failed");
+	}
+	return failed;
+}
+
 /* Handles the state of the service's update. */
 static int look_at_update(struct watch *w, bool converged, enum verdict *v, char *last, size_t cap,
                           struct mesh_err *err)
@@ -418,11 +434,16 @@ static int look_at_update(struct watch *w, bool converged, enum verdict *v, char
 	const char *state = js(w->service, "UpdateStatus.State"), *message = js(w->service, "UpdateStatus.Message");
 
 	*v = GO_ON;
+	const char *wait = strstr(message, "waits for ");
+	if (wait || w->told_wait)
+		screen_line(&w->screen, "update", wait ?: " ");
+	w->told_wait = wait;
+
 	if (!strcmp(state, "updating")) {
 		w->rollback = false;
 		w->before = NULL;
 	} else if (!strcmp(state, "completed")) {
-		if (!converged && !is_unreached(w))
+		if (!converged && !is_unreached(w) && !has_crashed(w))
 			*v = OVER;
 	} else if (!strcmp(state, "paused")) {
 		return update_failed(w, "service update paused", message, err);
@@ -530,6 +551,11 @@ static const json_t *with_id(const json_t *services, const char *id)
 }
 
 static volatile sig_atomic_t interrupted;
+
+bool progress_interrupted(void)
+{
+	return interrupted;
+}
 
 static int fetch_release(struct cli *c, const char *stack, int64_t number, json_t **release, struct mesh_err *err)
 {

@@ -25,6 +25,8 @@ struct stack_watch {
 };
 /* The same for services of a stack, one after the other. It also fails when the leader gives one of them up. */
 [[nodiscard]] int progress_stack(struct cli *c, const struct stack_watch *s, bool quiet, struct mesh_err *err);
+/* Has Ctrl-C ended the last of these waits? */
+bool progress_interrupted(void);
 /* Replaces *release by its present state, and waits for a leader if there is none. number 0: the newest. */
 [[nodiscard]] int progress_release(struct cli *c, const char *stack, int64_t number, json_t **release,
                                    struct mesh_err *err);

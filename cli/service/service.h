@@ -27,9 +27,9 @@ void service_split_print(struct cli *c, const json_t *service);
 /* *headers: "X-Registry-Auth: …\r\n" with --with-registry-auth, else NULL. */
 [[nodiscard]] int service_credentials(struct cli *c, const char *image, char **headers, struct mesh_err *err);
 /* Adds the image's digest to its name; false when neither the registry nor the daemon knows it. */
-bool service_pin_image(struct cli *c, json_t *spec, const char *headers);
-/* The same, with the reason of a failure. */
 bool service_resolve_image(struct cli *c, json_t *spec, const char *headers, struct mesh_err *why);
+/* Did the tag come from a registry, for the daemon or for a service whose image is `had`? That may be "". */
+bool service_image_is_from_registry(struct cli *c, const char *image, const char *had);
 /* Adds ":latest" to an image without a tag; returns true. */
 bool service_tag_image(json_t *spec);
 [[nodiscard]] int service_rollback(struct cli *c, const char *name, const char *query, bool detach, bool quiet,

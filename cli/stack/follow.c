@@ -8,6 +8,7 @@
 #include "cli/core/show.h"
 #include "cli/core/spec.h"
 #include "cli/stack/release/objects.h"
+#include "cli/stack/release/running.h"
 #include "cli/stack/stack.h"
 
 #define POLL_NS (100 * NS_PER_MS)
@@ -163,6 +164,9 @@ static int await_release(struct cli *c, const char *stack, struct mesh_err *err)
 			return mesh_fail(err, MESH_E_INVALID,
 			                 "stack %s follows the repository, but nothing was deployed: %s", stack,
 			                 problem);
+		rc = release ? stack_await_running(c, stack, release, 0, err) : 0;
+		if (rc)
+			return mesh_wrap(err, rc, "commit %.12s", js(f, "Status.Commit"));
 		printf("Deployed commit %.12s\n", js(f, "Status.Commit"));
 		if (*js(f, "Webhook"))
 			printf("Webhook: %s\n", js(f, "Webhook"));

@@ -212,11 +212,13 @@ static bool images_have_arrived(struct cli *c, const json_t *job)
 	return all;
 }
 
-/* A daemon that stops or has lost its quorum fails a build through no fault of the commit. */
-static bool is_final(struct cli *c, int rc)
+/* A registry, or a daemon that stops or has lost its quorum, fails a deploy through no fault of the commit. */
+static bool is_final(struct cli *c, int rc, const struct mesh_err *err)
 {
 	JSON_CLEAN answer = NULL;
 
+	if (err->cause == CAUSE_REGISTRY_ERROR)
+		return false;
 	http_free(TAKE(c->http));
 	return mesh_code_http(rc) != 503 && !api_get(c, &answer, NULL, "/_mesh/follows");
 }
@@ -232,7 +234,7 @@ static int run_job(struct cli *c, struct mesh_err *err)
 	int rc = git_fetch(job, jb(job, "Deploy"), result, err);
 	if (!rc && jb(job, "Deploy")) {
 		rc = deploy(c, job, result, err);
-		jset(result, "Final", json_boolean(rc && is_final(c, rc)));
+		jset(result, "Final", json_boolean(rc && is_final(c, rc, err)));
 	} else if (!rc && streq(js(result, "Commit"), js(job, "Commit"))) {
 		jset(result, "Arrived", json_boolean(images_have_arrived(c, job)));
 	}

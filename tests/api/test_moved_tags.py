@@ -104,9 +104,9 @@ def test_an_update_follows_the_tag(site: Site, cli: Any) -> None:
 
 
 def test_a_registry_that_is_away_changes_no_stack(site: Site) -> None:
-    def deploy(image: str, *flags: str) -> Any:
+    def deploy(image: str, *flags: str, rc: int = 0) -> Any:
         web = {"image": image, "stop_grace_period": "0s", "deploy": {"placement": {"constraints": ["node.role==manager"]}, "update_config": {"monitor": "1ms"}}}
-        return site.lab.meshctl(1, "stack", "deploy", "-c", "-", "--detach=false", "--with-registry-auth", *flags, "st", stdin=json.dumps({"services": {"web": web}}))
+        return site.lab.meshctl(1, "stack", "deploy", "-c", "-", "--detach=false", "--with-registry-auth", *flags, "st", stdin=json.dumps({"services": {"web": web}}), rc=rc)
 
     deploy(NAME)
     site.lab.docker(1, "pull", NAME)  # the manager's copy of the tag gets old
@@ -118,9 +118,14 @@ def test_a_registry_that_is_away_changes_no_stack(site: Site) -> None:
         server.kill()
         server.wait()
     before = site.lab.get(1, "/services/st_web")["Version"]
-    assert "keep the one that they had" in deploy(NAME).stderr and site.lab.get(1, "/services/st_web")["Version"] == before
+    assert "--resolve-image never" in deploy(NAME, rc=1).stderr
+    assert "leave out --image" in site.lab.meshctl(1, "service", "update", "--force", "--image", NAME, "st_web", rc=1).stderr
+    assert "add --no-resolve-image" in site.lab.meshctl(1, "service", "create", "--name", "other", NAME, rc=1).stderr
+    deploy(NAME, "--resolve-image", "never")
+    assert "keep the one that they had" in deploy(NAME, "--detach=true").stderr and site.lab.get(1, "/services/st_web")["Version"] == before
     site.lab.meshctl(1, "service", "update", "-d", "--image", NAME + "x", "st_web")
-    deploy(NAME)
+    deploy(NAME, "--detach=true")
+    deploy(NAME, "--resolve-image", "never")
     assert [t["ID"] for t in site.lab.running("st_web")] == [tasks[0]["ID"]]
     site.lab.meshctl(1, "stack", "rollback", "--to", "1", "st")
     assert site.versions(1, tasks, "st_web")[1] == {"1"}

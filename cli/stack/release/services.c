@@ -47,8 +47,23 @@ static void take_image(json_t *spec, const json_t *from, bool its_platforms)
 		jset(spec, PLATFORMS, json_deep_copy(jo(from, PLATFORMS)));
 }
 
+/* Somebody takes the end of such a deploy for proof that the file's images run. */
+static bool is_awaited(const struct release_request *r)
+{
+	return !r->detach || r->only_admit;
+}
+
+static const char *way_out(const struct release_request *r)
+{
+	if (r->only_admit)
+		return "The commit is tried again";
+	if (r->edit)
+		return "Try again when it does";
+	return "Try again when it does, or keep the images that run with --resolve-image never";
+}
+
 /* A registry that does not answer never changes what runs. */
-static void take_pin(struct steps *s, json_t *spec, const json_t *old, const json_t *pin)
+static int take_pin(struct steps *s, json_t *spec, const json_t *old, const json_t *pin, struct mesh_err *err)
 {
 	CLEAN_FREE char *pinned = xasprintf("%s@", js(pin, IMAGE));
 	const json_t *running = jo(old, "Spec");
@@ -57,6 +72,12 @@ static void take_pin(struct steps *s, json_t *spec, const json_t *old, const jso
 	/* After an update that has not got far, the tasks still run the previous image. */
 	if (!starts_with(js(running, IMAGE), pinned) && starts_with(js(old, "PreviousSpec." IMAGE), pinned))
 		running = jo(old, "PreviousSpec");
+	if (failed && is_awaited(s->r) && service_image_is_from_registry(s->c, js(pin, IMAGE), js(running, IMAGE)))
+		return mesh_fail_as(
+			err, CAUSE_REGISTRY_ERROR, MESH_E_RUNTIME,
+			"nothing was changed, because the registry did not say which image %s is now: %.300s. %s",
+			js(pin, IMAGE), js(pin, "Error"), way_out(s->r));
+
 	bool stays = failed && (starts_with(js(running, IMAGE), pinned) || streq(js(running, IMAGE), js(spec, IMAGE)));
 	CLEAN_FREE char *warning =
 		xasprintf("warning: image %s could not be resolved, so %s: %s", js(pin, IMAGE),
@@ -66,6 +87,7 @@ static void take_pin(struct steps *s, json_t *spec, const json_t *old, const jso
 	take_image(spec, stays ? running : pin, true);
 	if (failed)
 		strs_add_once(&s->warnings, warning);
+	return 0;
 }
 
 /* False: the daemon no longer has that image, or does not pin images by their ids. */
@@ -103,8 +125,8 @@ static void take_local(struct steps *s, const json_t *one, json_t *spec, const j
 		             image, image);
 }
 
-static void choose_image(struct steps *s, json_t *pins, const json_t *one, json_t *spec, const json_t *old,
-                         const char *auth)
+static int choose_image(struct steps *s, json_t *pins, const json_t *one, json_t *spec, const json_t *old,
+                        const char *auth, struct mesh_err *err)
 {
 	const json_t *running = jo(old, "Spec");
 	const char *mode = s->r->resolve_image, *image = js(spec, IMAGE);
@@ -117,15 +139,16 @@ static void choose_image(struct steps *s, json_t *pins, const json_t *one, json_
 	                                            : list_find(jo(s->r->plan, "services"), "build.image", image);
 
 	if (strchr(image, '@') || s->r->rollback_of || take_built(s, spec, js(built, "image_id")))
-		return;
+		return 0;
 	if (built && s->r->dry_run)
 		take_image(spec, changed ? jo(one, "body") : running, false);
 	else if (jb(one, "never_pull") && (changed || !s->r->edit))
 		take_local(s, one, spec, changed ? NULL : running);
 	else if (built || streq(mode, "always") || (streq(mode, "changed") && changed))
-		take_pin(s, spec, old, ask_registry(s->c, pins, image, auth));
+		return take_pin(s, spec, old, ask_registry(s->c, pins, image, auth), err);
 	else if (!changed)
 		take_image(spec, running, false);
+	return 0;
 }
 
 /* ---- steps ---- */
@@ -164,9 +187,10 @@ static int plan_one(struct steps *s, json_t *pins, const json_t *one, struct mes
 
 	if (!rc)
 		rc = versions_resolve(s, js(one, "key"), spec, err);
+	if (!rc)
+		rc = choose_image(s, pins, one, spec, old, auth, err);
 	if (rc)
 		return rc;
-	choose_image(s, pins, one, spec, old, auth);
 	adopted_keep(spec, jo(old, "Spec"));
 	if (old)
 		jset(spec, "TaskTemplate.ForceUpdate", json_integer(ji(old, "Spec.TaskTemplate.ForceUpdate")));

@@ -5,6 +5,7 @@
 #include "cli/service/findings.h"
 #include "cli/service/progress.h"
 #include "cli/stack/release/objects.h"
+#include "cli/stack/release/running.h"
 
 #define POLL_NS (100 * NS_PER_MS)
 #define SILENT_MS 2000
@@ -114,5 +115,8 @@ int release_wait(struct steps *s, json_t *admitted, struct mesh_err *err)
 		if (open && !step_is(state, NULL, "remove"))
 			strs_add(&ids, js(state, "ID"));
 	}
-	return progress_stack(s->c, &watch, s->r->quiet, err);
+	rc = progress_stack(s->c, &watch, s->r->quiet, err);
+	if (rc || progress_interrupted())
+		return rc;
+	return stack_await_running(s->c, watch.stack, watch.release, s->r->wait_timeout_ms, err);
 }

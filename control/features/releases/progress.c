@@ -72,15 +72,6 @@ static const char *short_name(const struct md_release *r, const char *name)
 
 /* ---- steps that run ---- */
 
-/* Returns what holds the tasks up, or "" if nothing is known. */
-static const char *obstacle_of(const struct rollout *o)
-{
-	const struct md_task *t = o->unplaced ?: o->failure;
-	if (t && t->status.err)
-		return t->status.err;
-	return *o->unreached ? o->unreached : o->awaited;
-}
-
 /* Nothing is subtracted from a time that is used up, so that several huge waits cannot overflow it. */
 static int64_t subtract_wait(int64_t idle, int64_t wait)
 {
@@ -116,7 +107,7 @@ static bool is_stalled(const struct judge *j, const struct md_service *svc, cons
 /* Returns what the tasks or their update wait for, or "". */
 static const char *wait_of(const struct md_service *svc, const struct rollout *o)
 {
-	const char *obstacle = obstacle_of(o);
+	const char *obstacle = rollout_obstacle(o);
 	if (!*obstacle && svc->update_status && svc->update_status->waits_at)
 		return svc->update_status->message;
 	return obstacle;
@@ -181,7 +172,7 @@ static bool is_complete(const struct judge *j, const struct md_release_step *ste
 static void judge_running(const struct judge *j, struct md_release_step *step, const struct md_service *svc)
 {
 	const struct rollout o = rollout_of(j->s, svc, step->started_at);
-	const char *why = obstacle_of(&o);
+	const char *why = rollout_obstacle(&o);
 	const char *colon = *why ? ": " : "";
 	bool rolled_back = is_rolled_back(step, svc);
 

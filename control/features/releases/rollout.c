@@ -150,7 +150,8 @@ struct rollout rollout_of(const struct store *s, const struct md_service *svc, i
 	}
 
 	/* A task that is restarted after it has ended with 0 has completed nothing. */
-	if (!o.job && o.unfinished)
+	o.repeats = !o.job && o.unfinished && o.complete;
+	if (o.repeats)
 		o.complete = 0;
 	o.wanted = wanted_of(svc, nodes.count);
 	o.resting = is_resting(&o, svc);
@@ -173,6 +174,14 @@ uint64_t rollout_done(const struct rollout *o)
 bool rollout_converged(const struct rollout *o)
 {
 	return rollout_done(o) == o->wanted && !*o->awaited;
+}
+
+const char *rollout_obstacle(const struct rollout *o)
+{
+	const struct md_task *t = o->unplaced ?: o->failure;
+	if (t && t->status.err)
+		return t->status.err;
+	return *o->unreached ? o->unreached : o->awaited;
 }
 
 int64_t rollout_monitor(const struct md_service *svc)
@@ -216,6 +225,21 @@ bool service_is_up(const struct store *s, const struct md_service *svc, int64_t 
 	if (!rollout_converged(&o))
 		return false;
 	return !o.failure || rollout_is_stable(&o, svc, now);
+}
+
+bool service_runs(const struct store *s, const struct md_service *svc, int64_t now, struct rollout *o)
+{
+	*o = rollout_of(s, svc, now - RECENT_FAILURE_NS);
+	if (service_update_is_paused(svc))
+		return false;
+	if (o->resting || (o->job && (rollout_converged(o) || job_is_running(s, svc))))
+		return true;
+
+	/* A program that ends with 0 may wait for a long restart delay. */
+	if (!rollout_converged(o))
+		return o->repeats && !o->failure && !*o->awaited && o->running + o->starting >= o->wanted;
+	/* The time comes from a node's clock, which may be ahead. */
+	return !o->failure || llabs(now - o->settled_at) >= MIN(rollout_monitor(svc), DEFAULT_MONITOR_NS);
 }
 
 bool service_kept_its_tasks(const struct store *s, const struct md_service *svc, int64_t since, int64_t now)

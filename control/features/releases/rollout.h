@@ -9,6 +9,7 @@ struct rollout {
 	bool job;
 	bool resting;     /* The service sleeps, or waits for the time of its schedule. */
 	bool cancelled;   /* A later release or update has ended the job's run before it was done. */
+	bool repeats;     /* A task has ended with 0, and the service is not done with that. */
 	uint64_t wanted;  /* This many tasks should run or, for a job, complete. */
 	uint64_t serving; /* This many tasks of any spec run. */
 	uint64_t running, starting, complete;
@@ -31,12 +32,19 @@ uint64_t rollout_done(const struct rollout *o);
 bool rollout_converged(const struct rollout *o);
 /* Returns true if the tasks have been up for the service's monitor time, or its update has completed. */
 bool rollout_is_stable(const struct rollout *o, const struct md_service *svc, int64_t now);
+/* Returns what holds the tasks up, or "" if nothing is known. */
+const char *rollout_obstacle(const struct rollout *o);
 int64_t rollout_monitor(const struct md_service *svc);
 
 /* Returns true if the service's update or rollback is paused. */
 bool service_update_is_paused(const struct md_service *svc);
 /* Returns true if the service runs as its spec says. A job must have completed, or wait for its schedule. */
 bool service_is_up(const struct store *s, const struct md_service *svc, int64_t now);
+/*
+ * Returns true if all tasks that the service should have now run, whatever its last update did. After a recent failure they
+ * must have stayed up for a moment. Fills in o.
+ */
+bool service_runs(const struct store *s, const struct md_service *svc, int64_t now, struct rollout *o);
 /* Returns true if the service is up with tasks that ran before the time `since` and are not new, and no other is left to stop. */
 bool service_kept_its_tasks(const struct store *s, const struct md_service *svc, int64_t since, int64_t now);
 /* Returns true for a job in the middle of a run, which a new spec would interrupt. svc may be NULL. */

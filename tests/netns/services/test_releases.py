@@ -276,3 +276,25 @@ def test_an_earlier_rollback_of_a_service_fails_no_deploy(lab: Lab) -> None:
     lab.meshctl(1, "service", "rollback", "-d", "s_web")
     wait_for(lambda: lab.get(1, "/services/s_web")["UpdateStatus"]["State"] == "rollback_completed", what="the rollback")
     assert "Service s_web is up to date" in deploy(lab, text({"web": web, "db": {"environment": ["NEW=1"]}}), "--detach=false").stdout
+
+
+def test_an_unchanged_deploy_fails_while_a_service_does_not_run(lab: Lab) -> None:
+    once = {"entrypoint": ["sleep", "999"], "deploy": {**QUICK, "restart_policy": {"condition": "none"}}}
+    file = text({"once": once, "idle": IDLE, "job": {"entrypoint": ["true"], "deploy": {"mode": "replicated-job"}}})
+    deploy(lab, file, "--detach=false")
+    deploy(lab, file, "--detach=false")
+
+    [task] = lab.running("s_once")
+    lab.meshctl(lab.node_number(task), "kill", task["Status"]["ContainerStatus"]["ContainerID"])
+    wait_for(lambda: not lab.running("s_once"), what="the task to end")
+    assert "service s_once runs 0 of 1 tasks: task: non-zero exit (137)" in deploy(lab, file, "--detach=false", rc=1).stderr
+    assert [r["State"] for r in history(lab)] == ["completed"]
+
+
+def test_a_deploy_says_that_it_watches_the_first_new_task(lab: Lab) -> None:
+    def file(version: str) -> str:
+        return text({"web": {"environment": [f"V={version}"], "deploy": {"replicas": 2, "update_config": {"monitor": "1s"}}}})
+
+    deploy(lab, file("1"))
+    lab.wait_running("s_web", 2)
+    assert "update: waits for the first new task to stay up for 1s" in deploy(lab, file("2"), "--detach=false").stdout

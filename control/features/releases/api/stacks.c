@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What the cluster keeps of a stack. */
+#include "base/os/clock.h"
 #include "base/spec/shipped.h"
 #include "control/features/releases/api/handlers.h"
 #include "control/features/releases/history.h"
+#include "control/features/releases/rollout.h"
 #include "control/features/releases/states.h"
 #include "control/manager/feature/feature.h"
+#include "control/model/objects/task.h"
 
 /* A service that the release has not reached yet is no drift. */
 static void write_drift(struct jw *w, const struct store *s, const struct md_release *newest)
@@ -71,15 +74,40 @@ static const struct md_release *need_release(struct req *r)
 	return found;
 }
 
+/* A release stays completed, whatever becomes of its services, and does not watch those that it keeps. */
+static void write_down(struct jw *w, const struct store *s, const struct md_release *release)
+{
+	jw_kopen(w, "Down", '[');
+	LIST_EACH(&release->steps, const struct md_release_step, step) {
+		const struct md_service *svc = stack_service(s, release->stack, step->name);
+		struct rollout o;
+		if (!svc || step->action == MD_ACTION_REMOVE || service_runs(s, svc, clock_wall_ns(), &o))
+			continue;
+
+		bool comes_up = (o.starting || rollout_converged(&o)) && !service_update_is_paused(svc);
+		jw_open(w, '{');
+		jw_kstr(w, "Name", step->name);
+		jw_kint(w, "Running", (int64_t)rollout_done(&o));
+		jw_kint(w, "Wanted", (int64_t)o.wanted);
+		jw_kbool(w, "Starting", comes_up);
+		jw_kstr(w, "FailedTask", o.failure ? o.failure->meta.id : "");
+		jw_kstr(w, "Message", rollout_obstacle(&o));
+		jw_close(w, '}');
+	}
+	jw_close(w, ']');
+}
+
 static void api_mesh_stack_release(struct req *r)
 {
 	const struct md_release *found = need_release(r);
-	struct jw w = { 0 };
 	if (!found)
 		return;
 
-	md_json_write(&w, &md_release_schema, found);
-	req_reply_json(r, 200, &w);
+	struct jw w = jw_begin('{');
+	md_json_members(&w, &md_release_schema, found, 0, md_release_schema.n);
+	if (req_flag(r, "down"))
+		write_down(&w, r->store, found);
+	req_reply_close(r, 200, &w);
 }
 
 static void api_mesh_stack_plan(struct req *r)
