@@ -51,6 +51,15 @@ static int code_of_status(int status)
 	}
 }
 
+/* The reason follows the name in brackets if the registry was not reached, and after a colon if it has answered. */
+static bool is_unreached_registry(const char *message)
+{
+	static const char prefix[] = "No such image: ";
+	const char *space = starts_with(message, prefix) ? strchr(message + strlen(prefix), ' ') : NULL;
+
+	return space && space[-1] != ':' && space[1] == '(';
+}
+
 /* These refusals have no code, because Docker's engine has the same texts. They begin with no name of a user. */
 static enum cause cause_of_refusal(const char *message)
 {
@@ -64,6 +73,9 @@ static enum cause cause_of_refusal(const char *message)
 		{ "^only updates to Labels are allowed", CAUSE_IMMUTABLE },
 		{ NULL, CAUSE_OTHER },
 	};
+	if (is_unreached_registry(message))
+		return CAUSE_REGISTRY_UNREACHABLE;
+
 	const char *rest = starts_with(message, "rpc error: ") ? strstr(message, " desc = ") : NULL;
 	return cause_by_rules(rest ? rest + strlen(" desc = ") : message, rules);
 }

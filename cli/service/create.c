@@ -244,7 +244,8 @@ static int pin_image(struct cli *c, json_t *spec, const char *headers, const cha
 	*pinned = flag_bool(c, "no-resolve-image") ? service_tag_image(spec)
 	                                           : service_resolve_image(c, spec, headers, &why);
 	const char *image = js(spec, "TaskTemplate.ContainerSpec.Image");
-	if (*pinned || flag_bool(c, "detach") || !service_image_is_from_registry(c, image, had))
+	if (*pinned || why.cause == CAUSE_NO_IMAGE || flag_bool(c, "detach") ||
+	    !service_image_is_from_registry(c, image, had))
 		return 0;
 	return mesh_fail(err, MESH_E_RUNTIME,
 	                 "nothing was changed, because the registry did not say which image %s is now: %.300s. Try "

@@ -24,7 +24,7 @@ void services_prune(struct steps *s)
 
 /* ---- images ---- */
 
-/* Returns a spec with the image and its platforms, and with "Error" if it has no digest. */
+/* Returns a spec with the image and its platforms, and with "Error" if it has no digest. "Unanswered": the tag may exist. */
 static const json_t *ask_registry(struct cli *c, json_t *pins, const char *image, const char *auth)
 {
 	json_t *pin = json_object_get(pins, image);
@@ -37,6 +37,7 @@ static const json_t *ask_registry(struct cli *c, json_t *pins, const char *image
 	jset(pin, IMAGE, json_string(image));
 	if (!service_resolve_image(c, pin, headers, &why))
 		json_object_set_new(pin, "Error", json_string_nocheck(why.msg));
+	json_object_set_new(pin, "Unanswered", json_boolean(why.code && why.cause != CAUSE_NO_IMAGE));
 	return pin;
 }
 
@@ -72,7 +73,8 @@ static int take_pin(struct steps *s, json_t *spec, const json_t *old, const json
 	/* After an update that has not got far, the tasks still run the previous image. */
 	if (!starts_with(js(running, IMAGE), pinned) && starts_with(js(old, "PreviousSpec." IMAGE), pinned))
 		running = jo(old, "PreviousSpec");
-	if (failed && is_awaited(s->r) && service_image_is_from_registry(s->c, js(pin, IMAGE), js(running, IMAGE)))
+	if (jb(pin, "Unanswered") && is_awaited(s->r) &&
+	    service_image_is_from_registry(s->c, js(pin, IMAGE), js(running, IMAGE)))
 		return mesh_fail_as(
 			err, CAUSE_REGISTRY_ERROR, MESH_E_RUNTIME,
 			"nothing was changed, because the registry did not say which image %s is now: %.300s. %s",

@@ -10,7 +10,7 @@ static struct opt_i64 or_i64(struct opt_i64 o, int64_t v)
 	return o.set ? o : (struct opt_i64){ true, v };
 }
 
-static void update_defaults(struct md_update_config **slot, int order)
+static void update_defaults(struct md_update_config **slot)
 {
 	if (!*slot) {
 		*slot = sch_new(&md_update_config_schema);
@@ -22,7 +22,7 @@ static void update_defaults(struct md_update_config **slot, int order)
 	if (!u->monitor)
 		u->monitor = 5 * NS_PER_SEC;
 	if (!u->order)
-		u->order = order;
+		u->order = MD_ORDER_STOP_FIRST;
 }
 
 static void container_defaults(struct md_container_spec *c)
@@ -62,8 +62,8 @@ void md_service_spec_defaults(struct md_service_spec *s)
 		if (!s->mode.replicated->replicas.set)
 			s->mode.replicated->replicas = (struct opt_u64){ true, 1 };
 	}
-	update_defaults(&s->update, MD_ORDER_STOP_FIRST);
-	update_defaults(&s->rollback, s->update->order);
+	update_defaults(&s->update);
+	update_defaults(&s->rollback);
 	if (!s->endpoint)
 		s->endpoint = sch_new(&md_endpoint_spec_schema);
 	if (!s->endpoint->mode)

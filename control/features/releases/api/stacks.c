@@ -77,11 +77,18 @@ static const struct md_release *need_release(struct req *r)
 /* A release stays completed, whatever becomes of its services, and does not watch those that it keeps. */
 static void write_down(struct jw *w, const struct store *s, const struct md_release *release)
 {
+	CLEAN_STRS struct str_list drift = { 0 };
+	stack_drift(s, release->stack, release_plan(s, release), &drift);
+
 	jw_kopen(w, "Down", '[');
 	LIST_EACH(&release->steps, const struct md_release_step, step) {
 		const struct md_service *svc = stack_service(s, release->stack, step->name);
 		struct rollout o;
 		if (!svc || step->action == MD_ACTION_REMOVE || service_runs(s, svc, clock_wall_ns(), &o))
+			continue;
+
+		/* The tasks of the release still run, although a later update has not got far. */
+		if (strs_has(&drift, step->name) && o.serving >= o.wanted)
 			continue;
 
 		bool comes_up = (o.starting || rollout_converged(&o)) && !service_update_is_paused(svc);
