@@ -72,7 +72,7 @@ def test_a_pause_of_the_daemon_is_not_the_silence_of_its_manager(network: Networ
     (tmp_path / "n2").touch()
     n1.meshctl("node", "update", "--availability", "pause", "n1")
     n1.meshctl("service", "create", "-d", "--name", "web", "--mount", f"type=bind,source={tmp_path},target=/ready,readonly", "-e", "NODE={{.Node.Hostname}}",
-               "--health-cmd", "test -e /ready/$NODE", "--health-interval", "200ms", "--health-retries", "9999", IMAGE)
+               "--health-cmd", "test -e /ready/$NODE", "--health-interval", "200ms", "--health-retries", "9999", "-p", "8080:8000", IMAGE)
     cluster.task("web")
     n1.meshctl("node", "update", "--availability", "active", "n1")
 

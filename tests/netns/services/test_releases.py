@@ -291,6 +291,20 @@ def test_an_unchanged_deploy_fails_while_a_service_does_not_run(lab: Lab) -> Non
     assert [r["State"] for r in history(lab)] == ["completed"]
 
 
+def test_an_unchanged_deploy_fails_while_a_task_keeps_crashing(lab: Lab, tmp_path: Path) -> None:
+    (tmp_path / "well").touch()
+    file = text({"web": {"entrypoint": ["sh", "-c", "while test -e /flags/well; do sleep 0.2; done; sleep 0.3; exit 3"], "volumes": [f"{tmp_path}:/flags:ro"],
+                         "deploy": {"update_config": {"monitor": "2s"}, "restart_policy": {"delay": "500ms"}}}})
+    deploy(lab, file, "--detach=false")
+
+    (tmp_path / "well").unlink()
+    wait_for(lambda: any(t["Status"]["State"] == "failed" for t in lab.tasks("s_web")), what="the first crash")
+    assert "non-zero exit (3)" in deploy(lab, file, "--detach=false", rc=1).stderr
+    (tmp_path / "well").touch()
+    lab.wait_running("s_web", 1)
+    wait_for(lambda: deploy(lab, file, "--detach=false", rc=None).returncode == 0, what="a deploy that finds it running")
+
+
 def test_a_deploy_says_that_it_watches_the_first_new_task(lab: Lab) -> None:
     def file(version: str) -> str:
         return text({"web": {"environment": [f"V={version}"], "deploy": {"replicas": 2, "update_config": {"monitor": "1s"}}}})
