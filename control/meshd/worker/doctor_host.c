@@ -106,8 +106,7 @@ static void check_subnet(struct findings *out, const struct dp_machine *k)
 		finding_add(
 			out, FINDING_WARNING, FOUND_SUBNET, NULL,
 			"give the other network another subnet; or drain the node with --force until this finding is "
-		        "gone, then its "
-			"tasks get another",
+			"gone, then its tasks get another",
 			"another program has a route within the subnet of the tasks that are on no network: an address "
 			"that both use leads to the task");
 }
