@@ -8,14 +8,51 @@
 #include "base/core/mem.h"
 #include "base/text/path.h"
 
-static bool has_server(const char *type)
+typedef bool (*type_fn)(const char *type);
+
+/* davfs2, MooseFS and mountpoint-s3 have the type "fuse" without a subtype. */
+static bool is_share(const char *type)
 {
-	static const char *const prefixes[] = { "nfs", "cifs",   "smb",    "fuse", "ceph", "9p",   "virtiofs",
-		                                "afs", "lustre", "beegfs", "gpfs", "gfs2", "ocfs2" };
+	static const char *const prefixes[] = {
+		"9p",
+		"afs",
+		"beegfs",
+		"ceph",
+		"cifs",
+		"gfs2",
+		"gpfs",
+		"lustre",
+		"nfs",
+		"ocfs2",
+		"smb",
+		"virtiofs",
+		"fuse.blobfuse",
+		"fuse.ceph",
+		"fuse.curlftpfs",
+		"fuse.cvmfs",
+		"fuse.davfs",
+		"fuse.gcsfuse",
+		"fuse.geesefs",
+		"fuse.glusterfs",
+		"fuse.goofys",
+		"fuse.juicefs",
+		"fuse.lizardfs",
+		"fuse.mfs",
+		"fuse.rclone",
+		"fuse.s3",
+		"fuse.seaweedfs",
+		"fuse.sshfs",
+		"fuse.vmhgfs",
+	};
 	for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
 		if (starts_with(type, prefixes[i]))
 			return true;
-	return false;
+	return streq(type, "fuse");
+}
+
+static bool has_server(const char *type)
+{
+	return is_share(type) || starts_with(type, "fuse");
 }
 
 static bool is_below(const char *path, const char *dir)
@@ -24,7 +61,7 @@ static bool is_below(const char *path, const char *dir)
 	return !strncmp(path, dir, n) && path[n] == '/' && path[n + 1];
 }
 
-bool remote_path(int pid, const char *top, const char *path)
+static bool has_mount(type_fn counts, int pid, const char *top, const char *path)
 {
 	CLEAN_FREE char *table = xasprintf("/proc/%d/mounts", pid);
 	char line[16384];
@@ -34,14 +71,24 @@ bool remote_path(int pid, const char *top, const char *path)
 	if (!f)
 		return false;
 	while (!found && getmntent_r(f, &m, line, sizeof(line)))
-		found = has_server(m.mnt_type) && is_below(m.mnt_dir, top) &&
+		found = counts(m.mnt_type) && is_below(m.mnt_dir, top) &&
 		        (streq(m.mnt_dir, path) || is_below(m.mnt_dir, path) || is_below(path, m.mnt_dir));
 	endmntent(f);
 	return found;
 }
 
+bool remote_path(int pid, const char *top, const char *path)
+{
+	return has_mount(has_server, pid, top, path);
+}
+
+bool remote_share_path(const char *path)
+{
+	return has_mount(is_share, getpid(), "", path);
+}
+
 /* Stops at a file server's mount, and sets remote. trusted: the path is read up to its first link, wherever that is. */
-static char *follow_links(const char *path, bool trusted, bool *remote)
+static char *follow_links(type_fn counts, const char *path, bool trusted, bool *remote)
 {
 	char target[PATH_MAX];
 	char *at = path_clean(path);
@@ -50,7 +97,7 @@ static char *follow_links(const char *path, bool trusted, bool *remote)
 		n += 1 + strcspn(at + n + 1, "/");
 		CLEAN_FREE char *part = xstrndup(at, n),
 				*probe = xasprintf("%s/.", part); /* nothing is mounted below probe */
-		*remote = (links || !trusted) && remote_path(getpid(), "", at[n] ? probe : part);
+		*remote = (links || !trusted) && has_mount(counts, getpid(), "", at[n] ? probe : part);
 		if (*remote)
 			break;
 		int len = (int)readlink(part, target, sizeof(target));
@@ -69,12 +116,19 @@ static char *follow_links(const char *path, bool trusted, bool *remote)
 bool remote_link(const char *path)
 {
 	bool remote = false;
-	free(follow_links(path, true, &remote));
+	free(follow_links(has_server, path, true, &remote));
+	return remote;
+}
+
+bool remote_share_link(const char *path)
+{
+	bool remote = false;
+	free(follow_links(is_share, path, true, &remote));
 	return remote;
 }
 
 char *remote_resolve(const char *path)
 {
 	bool remote;
-	return follow_links(path, false, &remote);
+	return follow_links(has_server, path, false, &remote);
 }

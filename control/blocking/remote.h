@@ -10,5 +10,8 @@
 bool remote_path(int pid, const char *top, const char *path);
 /* Do symbolic links lead from path, which is absolute and on a local disk, to such a file system? That is not touched. */
 bool remote_link(const char *path);
+/* These two are the same for network file systems only, where all nodes see the same files. mergerfs is none. */
+bool remote_share_path(const char *path);
+bool remote_share_link(const char *path);
 /* The path without symbolic links, as far as it exists and no file server has to be asked. The caller frees. */
 char *remote_resolve(const char *path);
