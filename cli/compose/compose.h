@@ -67,8 +67,10 @@ struct compose {
 	struct cv *left_out;  /* {service: one of its profiles} */
 	/* For compose_plan, may be NULL: the service as the API lists it with its status, or NULL if there is none. */
 	const json_t *(*deployed)(void *arg, const char *name);
-	/* These three may be NULL too. Does the cluster keep folders as volumes (base/spec/folders.h)? */
+	/* These four may be NULL too. Does the cluster keep folders as volumes (base/spec/folders.h)? */
 	bool (*keeps_folders)(void *arg);
+	/* Can all its nodes keep what tasks write to a single file of a release? */
+	bool (*keeps_files)(void *arg);
 	/*
 	 * Returns a file that a running task of the service has written into its own copy of the files at target, as
 	 * CONTAINER:PATH, or NULL.

@@ -272,13 +272,8 @@ static void place_mount(struct plan *p, const json_t *answers, const char *name,
 /* Returns the value of FOLDER_LABEL that the mount gets by default, or NULL. */
 static const char *default_backup(struct plan *p, const struct cv *service, struct cv *mount)
 {
-	if (!streq(cv_at(mount, "type"), "bind") || streq(deploy_label(service, "mesh.volumes"), "disposable"))
+	if (!is_folder(p, service, mount) || (!is_read_only(mount) && path_is_scratch(cv_at(mount, "target"))))
 		return NULL;
-
-	if (!is_folder(p, service, mount)) {
-		bool is_made = cv_true(cv_get(cv_get(mount, "bind"), "create_host_path"));
-		return is_made && !is_read_only(mount) && path_keeps_data(cv_at(mount, "source")) ? "false" : NULL;
-	}
 
 	/* A reader may start first, and must then count as a user of the folder already. */
 	if (!is_read_only(mount) || translate_has_writer(p, mount))

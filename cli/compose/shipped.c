@@ -54,7 +54,7 @@ static int check_data(const struct shipping *s, bool ships, struct mesh_err *err
 
 	if (!streq(js(now, "Type"), "bind") || jb(now, "ReadOnly") || !is_writable(s->mount))
 		return 0;
-	if (!ships && is_kept_by_cluster(s))
+	if (!ships && (is_kept_by_cluster(s) || path_is_scratch(target)))
 		return 0;
 	if (streq(was, source) ? !ships : !ships && !streq(basename(was), basename(source)))
 		return 0;
@@ -118,7 +118,7 @@ static bool mounts_below_root(const struct shipping *s)
 
 	if (!streq(js(now, "Source"), own))
 		return false;
-	return ships_now(s, "folder ") || !streq(own, cv_at(s->mount, "source"));
+	return ships_now(s, "folder ") || ships_now(s, "file ") || !streq(own, cv_at(s->mount, "source"));
 }
 
 static bool keeps_writes(const struct shipping *s, const json_t *what)
@@ -128,8 +128,12 @@ static bool keeps_writes(const struct shipping *s, const json_t *what)
 
 	/* The data stays in use when the last file of the release has gone, also in later deploys. */
 	if (mounts_below_root(s))
-		return jb(what, "Folder") || !jo(what, "Parts");
-	return jb(what, "Folder") && jo(what, "Parts") && !is_disposable(s->service) && plan_keeps_folders(s->p);
+		return !json_object_get(jo(what, "Secrets"), "");
+	if (!jo(what, "Parts") || is_disposable(s->service))
+		return false;
+
+	const struct compose *c = s->p->c;
+	return jb(what, "Folder") ? plan_keeps_folders(s->p) : c->keeps_files && c->keeps_files(c->deployed_arg);
 }
 
 /* Finds the first mount of the stack that writes the same source. Earlier mounts may be below the root already. */
@@ -198,7 +202,7 @@ static int check_copies(const struct shipping *s, struct mesh_err *err)
 	return cv_fail(
 		s->mount, err,
 		"services.%.60s: a task has written %.100s, and this deploy would delete its copy of the "
-		"folder. Save that first: "
+		"files. Save that first: "
 		"meshctl cp %.*s:%.80s DIRECTORY && meshctl service scale %s_%s=0. Then deploy again. If such files "
 		"may go, add "
 		"mesh.volumes: disposable under deploy.labels",
@@ -277,7 +281,7 @@ static int ship_into_folder(const struct shipping *s, const json_t *what, struct
 		        s->name, target, cv_at(s->mount, "source"));
 	refer_to_secrets(s, what);
 	if (jo(what, "Parts"))
-		add_parts(s, "folder", jo(what, "Parts"));
+		add_parts(s, jb(what, "Folder") ? "folder" : "file", jo(what, "Parts"));
 	return 0;
 }
 

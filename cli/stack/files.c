@@ -398,6 +398,12 @@ static bool keeps_folders(void *arg)
 	return jb(d->about, "KeepsFolders");
 }
 
+static bool keeps_files(void *arg)
+{
+	const struct deployed *d = arg;
+	return keeps_folders(arg) && jb(d->about, "KeepsFiles");
+}
+
 /* A user who may only read gets no answer, and cannot deploy either. */
 static json_t *folders(void *arg, json_t *question)
 {
@@ -428,12 +434,14 @@ int stack_files_compare(struct cli *c, struct stack_files *in, const char *stack
 
 	in->compose.deployed = c ? deployed_service : NULL;
 	in->compose.keeps_folders = c ? keeps_folders : NULL;
+	in->compose.keeps_files = c ? keeps_files : NULL;
 	in->compose.written = c ? written : NULL;
 	in->compose.folders = c ? folders : NULL;
 	in->compose.deployed_arg = &d;
 	int rc = compose_plan(&in->compose, stack, plan, err);
 	in->compose.deployed = NULL;
 	in->compose.keeps_folders = NULL;
+	in->compose.keeps_files = NULL;
 	in->compose.written = NULL;
 	in->compose.folders = NULL;
 	in->compose.deployed_arg = NULL;

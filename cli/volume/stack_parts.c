@@ -269,8 +269,8 @@ static void warn_of_bind(struct choice *x, const json_t *service, const char *so
 
 	if (!asks_to_save(service, target)) {
 		strs_add_once(&x->left->paths, source);
-		warn(x, xasprintf("bind mount %s of service %s is left out: only volumes are saved, and folders whose "
-		                  "service has the label " FOLDER_LABEL "%s=true.",
+		warn(x, xasprintf("bind mount %s of service %s is left out. To save it, give the service the "
+		                  "label " FOLDER_LABEL "%s=true.",
 		                  source, name, target));
 		return;
 	}
@@ -287,7 +287,7 @@ static void warn_of_bind(struct choice *x, const json_t *service, const char *so
 	                            : "no task has used it, so it is not known which node has it"));
 }
 
-/* Before 0.3.1, each task has got its own copy of tracked files that it may write. Single files still do. */
+/* Earlier versions have given each task its own copy of tracked files that it may write. */
 static void warn_of_copies(struct choice *x, const json_t *service)
 {
 	const char *key;

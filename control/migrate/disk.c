@@ -7,7 +7,7 @@
 static int (*const conversions[])(const char *state_dir, struct mesh_err *err) = {
 	migrate_swarm_file,
 	migrate_clear_log,
-	migrate_made_folders,
+	migrate_cached_folders,
 };
 
 int migrate_disk(const char *state_dir, struct mesh_err *err)

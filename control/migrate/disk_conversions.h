@@ -6,7 +6,7 @@
 
 [[nodiscard]] int migrate_swarm_file(const char *state_dir, struct mesh_err *err);
 [[nodiscard]] int migrate_clear_log(const char *state_dir, struct mesh_err *err);
-[[nodiscard]] int migrate_made_folders(const char *state_dir, struct mesh_err *err);
+[[nodiscard]] int migrate_cached_folders(const char *state_dir, struct mesh_err *err);
 
 /*
  * Appends the sealed form of a segment or snapshot of layout 1 to out. last: it is the newest segment, whose end may be

@@ -67,7 +67,7 @@ static inline const char *where(const struct world *w, const char *service)
 	return t->status.err ?: t->status.message;
 }
 
-static inline void says_made(struct world *w, uint64_t slot, const char *path)
+static inline void says_empty(struct world *w, uint64_t slot, const char *path)
 {
 	WORLD_EDIT(w, STORE_TASK, wanted(w, "db", slot)->meta.id, struct md_task, t,
 	           strs_add(&t->status.folders, path));

@@ -10,14 +10,15 @@
 #include <unistd.h>
 
 #include "base/os/fs.h"
+#include "base/os/io.h"
 #include "base/os/log.h"
 #include "base/core/mem.h"
 #include "base/os/spawn.h"
 #include "base/os/syscalls.h"
 #include "base/spec/folders.h"
 #include "control/agent/task/mount_check.h"
-#include "control/agent/volume/binds.h"
 #include "control/agent/volume/fill.h"
+#include "control/agent/volume/folder.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/helpers/shared/overlay.h"
 #include "control/helpers/shared/crun.h"
@@ -86,6 +87,29 @@ static void note_files(struct prep *p, const struct str_list *sources)
 			strs_add_once(&p->files, sources->v[i]);
 }
 
+/* The managers take an empty source for the place of data, because the task may fill it at its very end. */
+static void note_empty(struct prep *p)
+{
+	for (size_t i = 0; i < p->data_sources.n; i++) {
+		const char *path = p->data_sources.v[i];
+		if (!folder_is_local(path) || folder_is_system(p->state_dir, path))
+			continue;
+		if (folder_is_empty(path) && !folder_is_scratch(path))
+			strs_add_once(&p->folders, path);
+	}
+}
+
+/* The shim fills the file when the container starts. */
+static int make_file(const char *path, struct mesh_err *err)
+{
+	CLEAN_FREE char *parent = xstrndup(path, (size_t)(basename(path) - path));
+	if (fs_make_dirs(parent, 0755, err))
+		return err->code;
+
+	CLEAN_CLOSE int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+	return fd >= 0 || errno == EEXIST ? 0 : mesh_fail(err, -errno, "cannot create '%s'", path);
+}
+
 /* No empty directory may take the place of a folder that is missing. */
 static int check_folders(const struct prep *p, const struct str_list *sources, struct mesh_err *err)
 {
@@ -107,13 +131,12 @@ static int provide_sources(struct prep *p, struct mesh_err *err)
 	if (check_folders(p, &p->out.mkdirs, err) || check_folders(p, &p->out.sources, err))
 		return err->code;
 
-	for (size_t i = 0; i < p->out.mkdirs.n; i++) {
-		int rc = binds_make(p->state_dir, p->out.mkdirs.v[i], err);
-		if (rc)
-			return rc;
-		if (binds_made(p->state_dir, p->out.mkdirs.v[i]))
-			strs_add_once(&p->folders, p->out.mkdirs.v[i]);
-	}
+	for (size_t i = 0; i < p->shipped_files.n; i++)
+		if (make_file(p->shipped_files.v[i], err))
+			return err->code;
+	for (size_t i = 0; i < p->out.mkdirs.n; i++)
+		if (fs_make_dirs(p->out.mkdirs.v[i], 0755, err))
+			return err->code;
 	for (size_t i = 0; i < p->out.sources.n; i++)
 		if (stat(p->out.sources.v[i], &st))
 			return mesh_about(
@@ -125,6 +148,7 @@ static int provide_sources(struct prep *p, struct mesh_err *err)
 
 	note_files(p, &p->out.mkdirs);
 	note_files(p, &p->out.sources);
+	note_empty(p);
 	return 0;
 }
 

@@ -17,9 +17,11 @@ struct prep {
 	struct oci_out out;
 	bool check_kinds, check_subpaths; /* see mount_check.h */
 	bool awaits_move;
-	bool needs_folders;      /* The task does not start if one of its folders is missing. */
-	struct str_list folders; /* those of out.mkdirs that meshd has made, now or earlier */
-	struct str_list files;   /* These sources of bind mounts are no directories. */
+	bool needs_folders;            /* The task does not start if one of its folders is missing. */
+	struct str_list data_sources;  /* What the task writes to these sources of bind mounts is data. */
+	struct str_list shipped_files; /* These sources are single files that a release writes. */
+	struct str_list folders;       /* These of data_sources are empty. */
+	struct str_list files;         /* These sources of bind mounts are no directories. */
 	int rc;
 	struct mesh_err err;
 };

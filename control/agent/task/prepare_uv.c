@@ -15,6 +15,7 @@
 #include "control/agent/volume/binds.h"
 #include "control/agent/volume/volume_mount.h"
 #include "control/blocking/fstab.h"
+#include "control/model/container/shipped.h"
 #include "control/model/labels/pod.h"
 #include "control/model/volumes/volumes.h"
 
@@ -58,6 +59,8 @@ static void unref(struct preparation *pr)
 	free(pr->p.cg);
 	free(pr->p.volumes_dir);
 	free(pr->p.state_dir);
+	strs_clear(&pr->p.data_sources);
+	strs_clear(&pr->p.shipped_files);
 	strs_clear(&pr->p.folders);
 	strs_clear(&pr->p.files);
 	volume_needs_clear(&pr->p.volumes);
@@ -150,6 +153,23 @@ static void step_start(struct preparation *pr, struct step settings, work_fn run
 static void files_run(struct work *w)
 {
 	prep_run(&preparation_of(w)->p, w);
+}
+
+static void list_sources(const struct md_task *t, struct prep *p)
+{
+	if (md_task_standalone(t))
+		return;
+
+	LIST_EACH(&t->spec.container->mounts, const struct md_mount, m) {
+		CLEAN_FREE char *path = md_task_mount_path(t, m);
+		if (path && md_bind_keeps_data(m, &t->service_labels))
+			strs_add_once(&p->data_sources, path);
+	}
+
+	struct md_shipped one;
+	for (size_t n = 0; md_shipped_at(t->spec.container, n, &one); n++)
+		if (one.folder && one.is_file)
+			strs_add_once(&p->shipped_files, one.folder);
 }
 
 static void on_files(struct preparation *pr)
@@ -322,6 +342,7 @@ static void configure(struct preparation *pr)
 	p->needs_folders = !md_task_standalone(&t->rec.task) && !p->awaits_move &&
 	                   !md_labels_replaceable(&t->rec.task.service_labels);
 	p->check_subpaths = p->check_subpaths && !p->awaits_move && !t->sm.late; /* its data has yet to arrive */
+	list_sources(&t->rec.task, p);
 	list_paths(pr);
 	pr->on_answered = write_files;
 	atask_await(t, t->paths);

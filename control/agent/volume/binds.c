@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -38,41 +39,34 @@ void binds_note(const char *state_dir, const struct md_task *t)
 			note(state_dir, md_task_standalone(t) ? "" : t->service_name ?: "", m->source);
 }
 
-/* ---- folders that meshd has made ---- */
-
-static char *mark_of(const char *state_dir, const char *source)
+/* Reads a note into text, which then has the name of the service. Returns the source, or NULL if it is no note. */
+static char *read_note(DIR *dir, const char *name, char text[PATH_MAX])
 {
-	CLEAN_FREE char *path = path_clean(source);
-	return xasprintf("%s/binds/made/%016llx", state_dir, (unsigned long long)hash64(path, strlen(path)));
+	ssize_t n = readlinkat(dirfd(dir), name, text, PATH_MAX - 1);
+	text[MAX(n, 0)] = '\0';
+
+	char *colon = strchr(text, ':');
+	if (!colon)
+		return NULL;
+	*colon = '\0';
+	return colon + 1;
 }
 
-void binds_mark_made(const char *state_dir, const char *source)
+int64_t binds_first_use(const char *state_dir, const char *source)
 {
-	CLEAN_FREE char *dir = xasprintf("%s/binds/made", state_dir), *link = mark_of(state_dir, source);
-	if (fs_make_dirs(dir, 0700, NULL) || (symlink(source, link) && errno != EEXIST))
-		log_warn("cannot remember a folder source=%s reason=\"%s\"", source, strerror(errno));
-}
+	CLEAN_FREE char *path = xasprintf("%s/binds", state_dir);
+	CLEAN_DIR DIR *dir = opendir(path);
+	int64_t first = INT64_MAX;
 
-static bool is_marked(const char *state_dir, const char *source)
-{
-	CLEAN_FREE char *link = mark_of(state_dir, source);
-	struct stat st;
-	return !lstat(link, &st);
-}
-
-/* The marks come first, so that neither a crash nor another task finds the folder without them. */
-int binds_make(const char *state_dir, const char *source, struct mesh_err *err)
-{
-	CLEAN_FREE char *path = path_clean(source);
-	struct stat st;
-	for (char *slash; (slash = strrchr(path, '/')) && lstat(path, &st) && errno == ENOENT; *slash = '\0')
-		binds_mark_made(state_dir, path);
-	return fs_make_dirs(source, 0755, err);
-}
-
-bool binds_made(const char *state_dir, const char *source)
-{
-	return is_marked(state_dir, source) && !folder_is_shared(source);
+	for (const struct dirent *e; dir && (e = readdir(dir));) {
+		char service[PATH_MAX];
+		const char *noted = read_note(dir, e->d_name, service);
+		struct stat st;
+		if (noted && *service && path_same(noted, source) &&
+		    !fstatat(dirfd(dir), e->d_name, &st, AT_SYMLINK_NOFOLLOW))
+			first = MIN(first, folder_time(st.st_mtim));
+	}
+	return first;
 }
 
 /* ---- the list ---- */
@@ -102,11 +96,10 @@ bool binds_list(const char *state_dir, struct wire_volumes *out)
 	if (!dir)
 		return errno == ENOENT;
 	for (const struct dirent *e; listed <= WIRE_DATA_MAX && (e = readdir(dir));) {
-		char text[PATH_MAX] = "";
-		char *source = readlinkat(dirfd(dir), e->d_name, text, sizeof(text) - 1) > 0 ? strchr(text, ':') : NULL;
+		char text[PATH_MAX];
+		const char *source = read_note(dir, e->d_name, text);
 		if (!source)
 			continue;
-		*source++ = '\0';
 
 		enum source has = look_at(source);
 		if (has == SOURCE_ABSENT && ++absent > ABSENT_MAX)
@@ -114,9 +107,8 @@ bool binds_list(const char *state_dir, struct wire_volumes *out)
 		if (has != SOURCE_FILES)
 			continue;
 		bool named = ++listed <= WIRE_DATA_MAX && *text;
-		bool made = named && binds_made(state_dir, source);
-		*LIST_ADD(&out->data) = (struct wire_data){ WIRE_BIND, xstrdup(source),
-			                                    .service = xstrdup(named ? text : NULL), .made = made };
+		*LIST_ADD(&out->data) =
+			(struct wire_data){ WIRE_BIND, xstrdup(source), .service = xstrdup(named ? text : NULL) };
 	}
 	closedir(dir);
 	return true;

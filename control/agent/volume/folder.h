@@ -13,13 +13,22 @@
 #define FOLDER_INCOMING ".mesh-incoming"
 /* A link in a staging folder whose name begins so leads to such a directory. */
 #define FOLDER_LINK ".at-"
+#define FOLDER_PYTHON_CACHE "__pycache__"
 
 /* Is the path on a file server, where all nodes see the same files? A share below it does not count. */
 bool folder_is_shared(const char *path);
 /* Is it a directory or a file on a disk of this machine, or missing? */
 bool folder_is_local(const char *path);
-/* Is the folder missing, or has it only the unchanged files of a release? */
+/* Does the local path lead to the daemon's own files, or by a link to those of the system? Writes there are no data. */
+bool folder_is_system(const char *state_dir, const char *path);
+/* Is the folder missing, or has it only caches, sockets, FIFOs, devices and the unchanged files of a release? */
 bool folder_is_empty(const char *path);
+/* Is it empty, and has one of the first four? */
+bool folder_is_scratch(const char *path);
+/* Is this directory one of Python's caches, or has it a valid CACHEDIR.TAG? */
+bool folder_is_cache(const char *directory);
+/* Does the file lie in a cache of the folder? file is its path below the folder, such as "/a/b". */
+bool folder_file_is_cached(const char *folder, const char *file);
 /* Does an entry with this name belong to the file system or to an unfinished copy? */
 bool folder_entry_is_no_data(const char *name);
 /* Returns the time of a file in nanoseconds, within the range of the type. */

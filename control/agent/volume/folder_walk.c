@@ -6,7 +6,6 @@
 #include <stdckdint.h>
 #include <string.h>
 #include <sys/param.h>
-#include <unistd.h>
 
 #include "base/core/mem.h"
 #include "base/os/clock.h"
@@ -23,10 +22,9 @@ static bool walk_tree(FTS *tree, size_t top_len, size_t max, folder_file_fn fn, 
 	for (FTSENT *e; (e = fts_read(tree));) {
 		if (++seen > max || e->fts_info == FTS_DNR || e->fts_info == FTS_ERR)
 			return false;
-		if (e->fts_level == 0)
-			continue;
 
-		if (folder_entry_is_no_data(e->fts_name))
+		bool is_cache = e->fts_info == FTS_D && folder_is_cache(e->fts_path);
+		if (is_cache || (e->fts_level > 0 && folder_entry_is_no_data(e->fts_name)))
 			(void)fts_set(tree, e, FTS_SKIP); /* It fails only for an unknown instruction. */
 		else if (e->fts_info == FTS_F && !path_is_placeholder(e->fts_name) &&
 		         !fn(arg, e->fts_path + top_len + 1, e->fts_statp))
@@ -38,7 +36,7 @@ static bool walk_tree(FTS *tree, size_t top_len, size_t max, folder_file_fn fn, 
 bool folder_walk(const char *path, size_t max, folder_file_fn fn, void *arg)
 {
 	struct stat st;
-	if (folder_is_shared(path) || remote_path(getpid(), "", path))
+	if (folder_is_shared(path) || remote_share_path(path))
 		return false;
 	if (stat(path, &st))
 		return errno == ENOENT || errno == ENOTDIR;

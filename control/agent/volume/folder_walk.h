@@ -13,7 +13,7 @@
 /* name is the path below the folder. Returning false ends the walk. */
 typedef bool (*folder_file_fn)(void *arg, const char *name, const struct stat *st);
 /*
- * Calls fn for the regular files that may be data, so not for .gitkeep and its like. Returns false if it has not seen all,
+ * Calls fn for the regular files that may be data, so not for caches or .gitkeep. Returns false if it has not seen all,
  * because fn has ended it, the tree has more than max entries, or a part cannot be read.
  */
 bool folder_walk(const char *path, size_t max, folder_file_fn fn, void *arg);

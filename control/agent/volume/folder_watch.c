@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/volume/folder_watch.h"
 
+#include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/fanotify.h>
 #include <sys/param.h>
@@ -15,13 +17,16 @@
 #include "base/os/syscalls.h"
 #include "base/text/path.h"
 #include "control/agent/core/agent_state.h"
+#include "control/agent/volume/binds.h"
 #include "control/agent/volume/folder.h"
 #include "control/agent/volume/folder_walk.h"
 #include "control/model/volumes/volumes.h"
 
 /* The time of this file in the state directory is that of the last round. */
 #define LAST_ROUND "/folders.watched"
-#define WALK_MAX 200000 /* A larger tree counts as written. */
+#define WALK_MAX 200000  /* A larger tree counts as written. */
+#define EVENTS_MAX 20000 /* A round reads so many events. The kernel queues 16384. */
+#define WRITES (FAN_MODIFY | FAN_CLOSE_WRITE)
 
 /* A writer is one writable bind mount in one run of a container. */
 struct writer {
@@ -30,21 +35,49 @@ struct writer {
 	int64_t created_at;
 };
 
+/* The group has a mark on a writer's mount. */
+struct mark {
+	char *key, *source; /* These are the writer's. */
+	char *point;        /* The names of the mount's files begin with this, as long as its container exists. */
+};
+
 struct watched {
-	int fd;               /* This fanotify group has a mark on the mount of each writer. It is -1 without one. */
 	struct str_list keys; /* These writers have been marked, or have ended. */
 	bool asked;           /* This round has asked about the folder. */
 };
 
 struct folder_watch {
+	int group; /* All folders share this fanotify group, because root may have only 128. It is -1 until the first mark. */
 	struct VEC(struct writer) writers;
-	struct map folders; /* This maps a name to its struct watched. */
-	int64_t last_round, this_round;
+	struct map marks;        /* This maps the id of a mount to its struct mark. */
+	struct map folders;      /* This maps a name to its struct watched. */
+	struct str_list written; /* This round has read of writes to these sources. */
+	const char *state_dir;
+	int64_t began, last_round, this_round;
 };
 
 struct folder_watch *folder_watch_new(void)
 {
-	return XNEW(struct folder_watch);
+	struct folder_watch *w = XNEW(struct folder_watch);
+	w->group = -1;
+	w->began = clock_wall_ns();
+	return w;
+}
+
+int folder_watch_fd(const struct folder_watch *w)
+{
+	return w->group;
+}
+
+static void mark_free(struct mark *m)
+{
+	if (!m)
+		return;
+
+	free(m->key);
+	free(m->source);
+	free(m->point);
+	free(m);
 }
 
 static void writer_fini(struct writer *w)
@@ -56,7 +89,6 @@ static void writer_fini(struct writer *w)
 
 static void watched_free(struct watched *f)
 {
-	mesh_clean_close(&f->fd);
 	strs_clear(&f->keys);
 	free(f);
 }
@@ -64,7 +96,10 @@ static void watched_free(struct watched *f)
 void folder_watch_free(struct folder_watch *w)
 {
 	vec_fini_with(&w->writers, writer_fini);
+	map_fini_with(&w->marks, mark_free);
 	map_fini_with(&w->folders, watched_free);
+	strs_clear(&w->written);
+	mesh_clean_close(&w->group);
 	free(w);
 }
 
@@ -121,21 +156,46 @@ static bool has_inner_mount(const char *path)
 	return points.n && !streq(points.v[points.n - 1], path);
 }
 
-static bool mark(struct watched *f, const struct writer *w)
+/* Returns the id of the file's mount as a key, or NULL. The caller frees it. */
+static char *mount_of(int fd)
 {
-	if (has_inner_mount(w->source))
-		return false;
-	if (f->fd < 0)
-		f->fd = fanotify_init(FAN_CLASS_NOTIF | FAN_CLOEXEC, O_RDONLY);
+	struct statx st;
+	if (statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_MNT_ID, &st) || !(st.stx_mask & STATX_MNT_ID))
+		return NULL;
+	return xasprintf("%llu", (unsigned long long)st.stx_mnt_id);
+}
 
-	CLEAN_CLOSE int fd = f->fd < 0 ? -1 : open_mount(w);
+/* Returns the file's path in its container, or "". The caller frees it. */
+static char *name_of(int fd)
+{
+	CLEAN_FREE char *link = xasprintf("/proc/self/fd/%d", fd);
+	char name[PATH_MAX];
+	ssize_t n = readlink(link, name, sizeof(name));
+	return xstrndup(name, (size_t)MAX(n, 0));
+}
+
+static bool mark(struct folder_watch *w, const struct writer *writer)
+{
+	if (has_inner_mount(writer->source))
+		return false;
+	if (w->group < 0)
+		w->group = fanotify_init(FAN_CLASS_NOTIF | FAN_CLOEXEC | FAN_NONBLOCK,
+		                         O_RDONLY | O_LARGEFILE | O_NONBLOCK | O_CLOEXEC);
+
+	CLEAN_CLOSE int fd = w->group < 0 ? -1 : open_mount(writer);
+	CLEAN_FREE char *id = fd < 0 ? NULL : mount_of(fd);
 	CLEAN_FREE char *path = xasprintf("/proc/self/fd/%d", fd);
-	return fd >= 0 &&
-	       !fanotify_mark(f->fd, FAN_MARK_ADD | FAN_MARK_MOUNT, FAN_MODIFY | FAN_CLOSE_WRITE, AT_FDCWD, path);
+	if (!id || fanotify_mark(w->group, FAN_MARK_ADD | FAN_MARK_MOUNT, WRITES, AT_FDCWD, path))
+		return false;
+
+	struct mark *m = XNEW(struct mark);
+	*m = (struct mark){ xstrdup(writer->key), xstrdup(writer->source), name_of(fd) };
+	mark_free(map_put(&w->marks, id, m));
+	return true;
 }
 
 /* Marks the new writers of the folder. Returns since when one of them may have written unwatched, or INT64_MAX. */
-static int64_t mark_writers(const struct folder_watch *w, struct watched *f, const char *path)
+static int64_t mark_writers(struct folder_watch *w, struct watched *f, const char *path)
 {
 	struct str_list keys = { 0 };
 	int64_t since = INT64_MAX;
@@ -147,13 +207,70 @@ static int64_t mark_writers(const struct folder_watch *w, struct watched *f, con
 		bool known = strs_has(&f->keys, writer->key);
 		if (!known)
 			since = MIN(since, writer->created_at);
-		if (known || !writer->pid || mark(f, writer))
+		if (known || !writer->pid || mark(w, writer))
 			strs_add(&keys, writer->key);
 	}
 
 	strs_clear(&f->keys);
 	f->keys = keys;
 	return since;
+}
+
+/* The kernel drops the mark of a mount that is gone. */
+static void forget_marks_of_deleted_tasks(struct folder_watch *w)
+{
+	CLEAN_MAP struct map keys = { 0 };
+	VEC_EACH(&w->writers, const struct writer, writer)
+		map_put(&keys, writer->key, w);
+
+	MAP_FOREACH(&w->marks, e)
+		if (!map_has(&keys, ((const struct mark *)e->value)->key))
+			mark_free(map_del(&w->marks, e->key));
+}
+
+/* ---- events ---- */
+
+static bool is_cached(const struct mark *m, int file)
+{
+	CLEAN_FREE char *name = name_of(file);
+	/* The names in a mount whose container is gone begin at that mount. */
+	return folder_file_is_cached(m->source, path_below(name, m->point) ?: name);
+}
+
+/* The first write of data is all that matters, so the mark goes then. */
+static void note_write(struct folder_watch *w, int file)
+{
+	CLEAN_FREE char *id = mount_of(file);
+	const struct mark *m = id ? map_get(&w->marks, id) : NULL;
+	if (m && is_cached(m, file))
+		return;
+
+	/* It fails if an earlier event has removed the mark. */
+	(void)fanotify_mark(w->group, FAN_MARK_REMOVE | FAN_MARK_MOUNT, WRITES, file, NULL);
+	if (!m)
+		return;
+	strs_add_once(&w->written, m->source);
+	mark_free(map_del(&w->marks, id));
+}
+
+/* Returns false if an event was lost. A read of several events would not tell of one whose file cannot be opened. */
+static bool read_events(struct folder_watch *w)
+{
+	bool whole = true;
+
+	for (size_t n = 0; w->group >= 0 && n < EVENTS_MAX; n++) {
+		struct fanotify_event_metadata event;
+		ssize_t got = read(w->group, &event, sizeof(event));
+		if (got < 0 && errno == EAGAIN)
+			break;
+
+		CLEAN_CLOSE int file = got == sizeof(event) ? event.fd : FAN_NOFD;
+		if (file >= 0)
+			note_write(w, file);
+		else
+			whole = false;
+	}
+	return whole;
 }
 
 /* ---- a round ---- */
@@ -167,6 +284,13 @@ void folder_watch_begin(struct folder_watch *w, const char *state_dir)
 		w->last_round = folder_time(st.st_mtim);
 	if (w->last_round > w->this_round) /* The clock was set back. */
 		w->last_round = 0;
+
+	w->state_dir = state_dir;
+	strs_clear(&w->written);
+	if (!read_events(w))
+		MAP_FOREACH(&w->folders, e)
+			strs_clear(&((struct watched *)e->value)->keys);
+	forget_marks_of_deleted_tasks(w);
 }
 
 struct unwatched {
@@ -189,28 +313,33 @@ static bool is_older(void *arg, const char *name, const struct stat *st)
 	       folder_time((struct timespec){ born.stx_btime.tv_sec, born.stx_btime.tv_nsec }) < u->since;
 }
 
-static bool has_event(const struct watched *f)
+static bool has_event(const struct folder_watch *w, const char *path)
 {
-	struct pollfd ready = { .fd = f->fd, .events = POLLIN };
-	return f->fd >= 0 && poll(&ready, 1, 0) > 0;
+	for (size_t i = 0; i < w->written.n; i++)
+		if (path_below(w->written.v[i], path))
+			return true;
+	return false;
+}
+
+/* Returns since when services of an earlier daemon may have written a path that is new to the watch, or INT64_MAX. */
+static int64_t earlier_use(const struct folder_watch *w, const char *path)
+{
+	int64_t first = binds_first_use(w->state_dir, path);
+	return first < w->began ? first : INT64_MAX;
 }
 
 bool folder_watch_written(struct folder_watch *w, const struct agent_volume *v)
 {
-	struct watched *f = map_get(&w->folders, v->name);
-	if (!f) {
-		f = XNEW(struct watched);
-		f->fd = -1;
-		map_put(&w->folders, v->name, f);
-	}
+	if (folder_is_system(w->state_dir, v->path))
+		return false;
+
+	struct watched *f = MAP_ENSURE(&w->folders, v->name, struct watched);
 	f->asked = true;
 
-	if (has_event(f)) {
+	if (has_event(w, v->path)) {
 		/* The task may still write the directory after it was renamed. */
 		if (!folder_proof_matches(&v->proof, v->path) || folder_has_files(v->path))
 			return true;
-		mesh_clean_close(&f->fd);
-		f->fd = -1;
 		strs_clear(&f->keys);
 	}
 
@@ -219,6 +348,8 @@ bool folder_watch_written(struct folder_watch *w, const struct agent_volume *v)
 		since = MIN(since, v->created_at);
 	else if (v->proof.inode)
 		since = MAX(since, w->last_round - NS_PER_SEC / 10); /* The times of files lag behind the clock. */
+	else if (!v->stamp.generation)
+		since = MIN(since, earlier_use(w, v->path));
 
 	if (since == INT64_MAX || folder_walk(v->path, WALK_MAX, is_older, &(struct unwatched){ v->path, since }))
 		return false;

@@ -76,7 +76,7 @@ static void measure(const struct survey *s, char *path, struct wire_volume *out)
 	(void)fts_close(tree); /* it was only read */
 }
 
-/* A path that is on a file server, or is a device or a socket, counts as shared, so it binds no task. */
+/* A path that is on a file server, or has only devices, sockets and caches, counts as shared, so it binds no task. */
 static void describe_folder(struct survey *s, const struct agent_volume *v, struct wire_volume *w)
 {
 	w->shared = !folder_is_local(v->path);
@@ -91,9 +91,10 @@ static void describe_folder(struct survey *s, const struct agent_volume *v, stru
 	/* The path may be a symbolic link. */
 	CLEAN_FREE char *inside = realpath(v->path, NULL) ?: xstrdup(v->path);
 	w->empty = folder_is_empty(v->path);
+	w->shared |= w->empty && !w->written && folder_is_scratch(v->path);
 	if (w->empty)
 		w->size = 0;
-	else if (!remote_path(getpid(), "", v->path))
+	else if (!remote_share_path(v->path) && !folder_is_system(agent_of(&s->w)->state_dir, v->path))
 		measure(s, inside, w);
 }
 

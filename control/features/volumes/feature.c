@@ -80,6 +80,7 @@ static int admit_service(const struct admission *a, const struct md_service_spec
 	warn_of_writers(a, old, &next);
 	status_warn(a->tx, &next, a->warnings);
 	folders_warn(spec, a->warnings);
+	folders_tell_gains(a->store, old, spec, a->warnings);
 	external_warn(a->store, spec, a->warnings);
 
 	int rc = folders_admit(spec, err);
@@ -171,7 +172,7 @@ static void on_volume(struct volumes *v, const struct md_volume *was, const stru
 		return;
 	}
 
-	bool changed = !was || was->copies.n != is->copies.n;
+	bool changed = !was || was->copies.n != is->copies.n || was->unwritten != is->unwritten;
 	bool given_up = false;
 	LIST_EACH(&is->copies, const struct md_volume_copy, c) {
 		const struct md_volume_copy *before = md_volume_copy_on(was, c->node.s);
@@ -411,6 +412,8 @@ static bool task_has(struct feature_ctx *c, const struct md_service *svc, const 
 		return placement_at_home(c->orch->tx, svc, t);
 	case TASK_BOUND:
 		return placement_bound(c->orch->s, svc, t);
+	case TASK_EXCLUSIVE:
+		return placement_writes_folder(c->orch->tx, svc, t);
 	}
 	return false;
 }

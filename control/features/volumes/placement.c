@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/spec/folders.h"
 #include "control/features/volumes/copies/advice.h"
 #include "control/features/volumes/copies/binding.h"
 #include "control/features/volumes/copies/generations.h"
@@ -178,7 +179,7 @@ static const struct md_task *writer_of(struct placement *pl, const struct md_tas
 		const struct md_task *o = store_tx_get(pl->orch->tx, STORE_TASK, e->key);
 		if (!o || md_task_ended(o) || streq(e->key, t->meta.id))
 			continue;
-		/* Updates keep their order with a folder, so only a task that stops is waited for. */
+		/* placement_writes_folder decides the order of an update, so only a task that stops is waited for. */
 		if (use->path && o->desired_state <= MD_TASK_RUNNING)
 			continue;
 		if (comes_before(pl->orch, t, o) && collides(pl->orch, t, o, use))
@@ -205,6 +206,23 @@ const struct md_task *placement_writer(struct placement *pl, const struct md_tas
 			return writer;
 	}
 	return NULL;
+}
+
+bool placement_writes_folder(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t)
+{
+	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
+	volume_add_task_folders(tx, svc, t, &uses);
+
+	LIST_EACH(&uses.use, const struct md_volume_use, use) {
+		const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, use->name), t->node.s);
+		if (!use->keeps || !c || c->shared)
+			continue;
+
+		/* A task may fill an empty folder at its very end. */
+		if (c->written || (use->own && c->empty))
+			return true;
+	}
+	return false;
 }
 
 /* ---- plans ---- */
@@ -490,6 +508,27 @@ static bool place_anew(struct orch *orch, struct md_task *t, const struct volume
 	return place_avoiding(orch, t, &p->avoid, why);
 }
 
+static bool has_had(const struct md_volume *v, const struct md_task *t)
+{
+	LIST_EACH(&v->users, const struct md_volume_user, u)
+		if (ID_EQ(u->id, t->service))
+			return true;
+	return false;
+}
+
+/* A node may report a folder's first write after the task has ended. The binding lets the next task outlast a drain. */
+static void bind_written_folders(struct store_tx *tx, const struct md_task *t, const struct volume_plan *p)
+{
+	const struct md_node *n = claim_node(tx, p->node.s);
+	for (size_t i = 0; n && i < p->volumes.n; i++) {
+		const struct md_volume *v = volume_get(tx, p->volumes.v[i]);
+		const struct md_volume_copy *c = md_volume_copy_on(v, p->node.s);
+		if (c && c->written && c->role == COPY_CURRENT && has_had(v, t) &&
+		    !md_volume_copy_of(v, t->service_name) && !c->members.n)
+			volume_bind(tx, v->name, t->service_name, n);
+	}
+}
+
 /* Places a task whose plan names its node. */
 static enum cause place_bound(struct placement *pl, struct md_task *t, struct volume_plan *p, struct volume_wait *why)
 {
@@ -504,6 +543,7 @@ static enum cause place_bound(struct placement *pl, struct md_task *t, struct vo
 	if (place_at_home(pl, t, p, refusal))
 		return CAUSE_NONE;
 
+	bind_written_folders(pl->orch->tx, t, p);
 	*why = volume_plan_why(p, pl->orch->tx, refusal);
 	return CAUSE_AWAITS_VOLUME;
 }
@@ -540,11 +580,12 @@ static enum cause place_by_plan(struct placement *pl, struct md_task *t, struct 
 	}
 
 	if (p->unchecked.n) {
-		if (place_unchecked(orch, t, p))
+		if (!moving && place_unchecked(orch, t, p))
 			return CAUSE_NONE;
 		volume_plan_check(p, orch->tx, t);
-		buf_printf(&why->text, "tries another node if %s finds volume %s still empty",
-		           store_node_name(orch->s, p->unchecked_on.v[0]), volume_word(orch->tx, p->unchecked.v[0]));
+		buf_printf(&why->text, "tries another node if %s finds volume %s still %s",
+		           store_node_name(orch->s, p->unchecked_on.v[0]), volume_word(orch->tx, p->unchecked.v[0]),
+		           folder_is_name(p->unchecked.v[0]) ? "unwritten" : "empty");
 		return CAUSE_OTHER;
 	}
 

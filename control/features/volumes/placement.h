@@ -28,6 +28,8 @@ void placement_begin(struct placement *pl);
 
 /* Returns a task that must end before t may start, because both would write one volume or folder; or NULL. */
 const struct md_task *placement_writer(struct placement *pl, const struct md_task *t);
+/* Does the task write data to a folder of its node? A folder with only code that no task has written does not count. */
+bool placement_writes_folder(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t);
 /* Does a volume or folder of the task, or of its pod, have a say in where it runs? */
 bool placement_matters(struct orch *orch, const struct md_task *t);
 /* Gives a task for which placement matters its node. Otherwise returns why it waits, with a text that the caller frees. */

@@ -24,18 +24,28 @@ void manifest_parse(const char *text, size_t n, struct map *out)
 }
 
 /* A task may have put a FIFO or a device there, so the file is opened only after a look at it. */
-void manifest_read(int folder, struct map *out)
+void manifest_read_at(int folder, const char *name, struct map *out)
 {
 	struct stat st;
-	if (fstatat(folder, MANIFEST_NAME, &st, AT_SYMLINK_NOFOLLOW) || !S_ISREG(st.st_mode) ||
-	    st.st_size > MANIFEST_MAX)
+	if (fstatat(folder, name, &st, AT_SYMLINK_NOFOLLOW) || !S_ISREG(st.st_mode) || st.st_size > MANIFEST_MAX)
 		return;
 
-	CLEAN_CLOSE int fd = openat(folder, MANIFEST_NAME, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+	CLEAN_CLOSE int fd = openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
 	CLEAN_FREE char *text = xcalloc((size_t)st.st_size + 1, 1);
 	ssize_t n = fd < 0 ? -1 : pread(fd, text, (size_t)st.st_size, 0);
 	if (n > 0)
 		manifest_parse(text, (size_t)n, out);
+}
+
+void manifest_read(int folder, struct map *out)
+{
+	manifest_read_at(folder, MANIFEST_NAME, out);
+}
+
+char *manifest_beside(const char *file)
+{
+	const char *name = basename(file);
+	return xasprintf("%.*s" MANIFEST_NAME ".%s", (int)(name - file), file, name);
 }
 
 void manifest_put(struct buf *list, const char *path, const struct manifest_entry *e)

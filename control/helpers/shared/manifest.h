@@ -21,6 +21,10 @@ struct manifest_entry {
 
 /* Maps each path, such as "conf/a.ini", to its struct manifest_entry. A missing list is empty. map_free_values frees out. */
 void manifest_read(int folder, struct map *out);
+/* The same for a list of another name. */
+void manifest_read_at(int folder, const char *name, struct map *out);
+/* Returns the path of the list for a single file, which lies beside that. The caller frees it. */
+char *manifest_beside(const char *file);
 void manifest_parse(const char *text, size_t n, struct map *out);
 void manifest_put(struct buf *list, const char *path, const struct manifest_entry *e);
 /* Is the file still as it was written? e may be NULL. */

@@ -112,10 +112,11 @@ static bool has_contents(const struct merge *m, const char *path, const struct s
 	return memcmp(there.data, contents->data, there.len) == 0;
 }
 
-static bool merge_file(struct merge *m, const char *path, const struct stat *st)
+/* Merges the release's file `source` into path. */
+static bool merge_file(struct merge *m, const char *source, const char *path, const struct stat *st)
 {
 	CLEAN_BUF struct buf contents = { 0 };
-	if (!read_entry(m->from, path, st, &contents))
+	if (!read_entry(m->from, source, st, &contents))
 		return false;
 
 	const struct manifest_entry next = { hash_of(&contents, st->st_mode), st->st_size, st->st_mtim.tv_sec };
@@ -167,7 +168,7 @@ static bool merge_entries(struct merge *m, DIR *d, const char *prefix)
 			return false;
 
 		bool merged = S_ISDIR(st.st_mode) ? make_directory(m, path) && merge_directory(m, below)
-		                                  : merge_file(m, path, &st);
+		                                  : merge_file(m, path, path, &st);
 		if (!merged)
 			return false;
 	}
@@ -218,12 +219,23 @@ static void remove_dropped(struct merge *m)
 }
 
 /* The files are on the disk before the list says so. Only root reads it, because a server may offer the folder to all. */
-static bool write_manifest(struct merge *m)
+static bool write_manifest(struct merge *m, const char *name)
 {
 	const struct stat private = { .st_mode = S_IFREG | 0600, .st_mtim.tv_nsec = UTIME_NOW };
 
-	snprintf(m->failed, sizeof(m->failed), MANIFEST_NAME);
-	return !syncfs(m->to) && write_entry(m, MANIFEST_NAME, &private, &m->list);
+	snprintf(m->failed, sizeof(m->failed), "%s", name);
+	return !syncfs(m->to) && write_entry(m, name, &private, &m->list);
+}
+
+/* Frees what the merge has, and returns its status. */
+static int finish(struct merge *m, bool merged, char *why, size_t why_size)
+{
+	if (!merged)
+		snprintf(why, why_size, "%.150s: %s", m->failed, strerror(errno));
+
+	map_free_values(&m->before);
+	buf_fini(&m->list);
+	return merged ? 0 : 1;
 }
 
 int merge_files(int from, int to, char *why, size_t why_size)
@@ -233,11 +245,48 @@ int merge_files(int from, int to, char *why, size_t why_size)
 	manifest_read(to, &m.before);
 
 	remove_dropped(&m);
-	bool merged = merge_directory(&m, "") && (!m.changed || write_manifest(&m));
-	if (!merged)
-		snprintf(why, why_size, "%.150s: %s", m.failed, strerror(errno));
+	bool merged = merge_directory(&m, "") && (!m.changed || write_manifest(&m, MANIFEST_NAME));
+	return finish(&m, merged, why, why_size);
+}
 
-	map_free_values(&m.before);
-	buf_fini(&m.list);
-	return merged ? 0 : 1;
+/* A move or a restore brings a single file without its list. The file is data then, and stays until the release changes. */
+static bool adopt_file(struct merge *m, const char *source, const char *name, const struct stat *st)
+{
+	CLEAN_BUF struct buf contents = { 0 };
+	if (!read_entry(m->from, source, st, &contents))
+		return false;
+
+	manifest_put(&m->list, name,
+	             &(struct manifest_entry){ hash_of(&contents, st->st_mode), st->st_size, st->st_mtim.tv_sec });
+	m->changed = true;
+	return true;
+}
+
+static bool merge_or_adopt(struct merge *m, const char *source, const char *name)
+{
+	struct stat st, found;
+	if (fstatat(m->from, source, &st, AT_SYMLINK_NOFOLLOW))
+		return false;
+
+	bool is_listed = map_has(&m->before, name);
+	bool is_file = !fstatat(m->to, name, &found, AT_SYMLINK_NOFOLLOW) && S_ISREG(found.st_mode);
+	if (is_file && found.st_size && !is_listed)
+		return adopt_file(m, source, name, &st);
+
+	/* The node makes an empty file for a mount whose source is missing. */
+	if (is_file && !found.st_size && (st.st_size || !is_listed) && unlinkat(m->to, name, 0))
+		return false;
+	return merge_file(m, source, name, &st);
+}
+
+int merge_single(int from, const char *source, int to, const char *name, char *why, size_t why_size)
+{
+	struct merge m = { .from = from, .to = to };
+	CLEAN_FREE char *list = manifest_beside(name);
+	umask(0);
+	manifest_read_at(to, list, &m.before);
+
+	snprintf(m.failed, sizeof(m.failed), "%s", name);
+	bool merged = merge_or_adopt(&m, source, name) && (!m.changed || write_manifest(&m, list));
+	return finish(&m, merged, why, why_size);
 }

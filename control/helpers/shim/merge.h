@@ -17,3 +17,5 @@
 bool merge_lock(int folder);
 /* Merges the directory `from` into the directory `to`. Returns 0, or 1 with why. */
 int merge_files(int from, int to, char *why, size_t why_size);
+/* The same for the single file `source` in `from`, which has this name in `to`. */
+int merge_single(int from, const char *source, int to, const char *name, char *why, size_t why_size);

@@ -79,8 +79,13 @@ static int merge_into_folder(const char *folder, const uint8_t *p, size_t n, cha
 {
 	CLEAN_FREE char *path = xstrndup((const char *)p, n);
 	CLEAN_FREE char *files = xasprintf("%s/" SHIPPED_TOP, folder);
-	int from = jail_open(AT_FDCWD, files, JAIL_READ_ONLY);
-	int to = from < 0 ? -1 : jail_open(AT_FDCWD, path, 0);
+	CLEAN_FREE char *parent = xstrndup(path, (size_t)(basename(path) - path));
+	struct stat st;
+	bool is_single = !lstat(files, &st) && S_ISREG(st.st_mode);
+
+	int from = jail_open(AT_FDCWD, is_single ? folder : files, JAIL_READ_ONLY);
+	const char *target = is_single ? parent : path;
+	int to = from < 0 ? -1 : jail_open(AT_FDCWD, target, 0);
 	if (to < 0 || !merge_lock(to) || !jail_enter(to))
 		return snprintf(why, TAR_WHY, "%.150s: %s", path, strerror(errno));
 
@@ -89,6 +94,8 @@ static int merge_into_folder(const char *folder, const uint8_t *p, size_t n, cha
 	                           .caps = JAIL_READ_CAPS | CONFINE_CAP(CAP_FOWNER),
 	                           .has_root = true,
 	                           .calls = JAIL_WRITE_CALLS "rename renameat renameat2 syncfs" });
+	if (is_single)
+		return merge_single(from, SHIPPED_TOP, to, basename(path), why, TAR_WHY);
 	return merge_files(from, to, why, TAR_WHY);
 }
 

@@ -49,6 +49,7 @@ enum task_trait {
 	TASK_MISPLACED,      /* it must leave its node */
 	TASK_HAS_DATA,       /* scaling down takes it last */
 	TASK_BOUND,          /* only one node will do, even if its disk is nearly full */
+	TASK_EXCLUSIVE,      /* it must have ended before the next one of its slot starts */
 };
 
 enum stack_event { STACK_FIRST_RELEASE, STACK_ROLLED_BACK, STACK_REMOVED };

@@ -20,12 +20,14 @@ bool md_shipped_at(const struct md_container_spec *c, size_t n, struct md_shippe
 			continue;
 
 		const char *target = l->key + strlen(SHIPPED_LABEL);
-		bool into_folder = starts_with(l->value, "folder ");
+		bool is_file = starts_with(l->value, "file ");
+		bool into_folder = is_file || starts_with(l->value, "folder ");
 		*out = (struct md_shipped){
 			.target = target,
 			.read_only = !into_folder && !starts_with(l->value, "rw "),
 			.parts = strchrnul(l->value ?: "", ' '),
 			.folder = into_folder ? source_at(c, target) : NULL,
+			.is_file = is_file,
 		};
 		return true;
 	}

@@ -11,6 +11,7 @@ struct md_shipped {
 	bool read_only;
 	const char *parts;  /* each name follows a blank */
 	const char *folder; /* The files are written into this path of the node. If it is NULL, the task gets a copy. */
+	bool is_file;       /* That path is a single file. */
 };
 
 /* Finds the nth mount of shipped files. False: there are fewer. c may be NULL. */

@@ -62,7 +62,7 @@ struct md_task_status {
 	enum md_traffic traffic;          /* internal: reported by its node */
 	char *silent;                     /* internal: "1514/tcp 30000-30100/udp", published ports without a listener */
 	struct str_map anonymous;         /* internal: path in the container -> name, of its anonymous volumes */
-	struct str_list folders;          /* internal: the sources of its bind mounts that meshd has made */
+	struct str_list folders;          /* internal: the sources of its bind mounts for data that it found empty */
 	struct str_list files;            /* internal: the sources of its bind mounts that are no directories */
 	SCH_LIST(struct md_port) listens; /* internal: protocol and target of the ports that it listens on */
 	/* Internal, behind the front door: the TCP ports of its ingress address, like silent, or "none". NULL: not known. */

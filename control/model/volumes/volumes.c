@@ -97,7 +97,8 @@ SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(13, U64, "chosen_before", chosen_before, SCH_INTERNAL),
        SF(14, STR, "path", path, SCH_INTERNAL),
        SF(15, BOOL, "unsaved", unsaved, SCH_INTERNAL),
-       SF_LIST(16, "users", users, md_volume_user, SCH_INTERNAL));
+       SF_LIST(16, "users", users, md_volume_user, SCH_INTERNAL),
+       SF(20, BOOL, "unwritten", unwritten, SCH_INTERNAL | SCH_SINCE(24)));
 /* Version 0.5.0 has stored the tag 17. */
 #undef T
 
@@ -519,6 +520,12 @@ void md_task_volume_uses(const struct md_service *s, const struct md_task *t, st
 	add_slot_volumes(s, &t->spec, t->slot, out);
 }
 
+static const char *backup_label(const struct md_mount *m, const struct str_map *labels)
+{
+	CLEAN_FREE char *key = xasprintf(FOLDER_LABEL "%s", m->target ?: "");
+	return smap_get(labels, key);
+}
+
 static void add_bind_use(const struct md_service_spec *s, const struct owner *o, const struct md_container_spec *c,
                          const struct md_mount *m, uint64_t slot, struct md_volume_uses *out)
 {
@@ -531,15 +538,18 @@ static void add_bind_use(const struct md_service_spec *s, const struct owner *o,
 	struct md_volume_use *use = use_named(out, name);
 	str_set(&use->path, path);
 	use->by_slot = slot && !streq(path, next);
-	use->own = use->by_slot || md_service_runs_alone(s);
-	use->affinity = affinity_of(s, m, use->own);
-	use->exclusive |= is_exclusive(s, m, use->own);
-	use->together |= is_written_together(s, m, use->own);
-	use->of_member |= is_written_by_member(s, m, slot);
-
-	CLEAN_FREE char *label = xasprintf(FOLDER_LABEL "%s", m->target ?: "");
-	const char *value = smap_get(&s->labels, label);
 	use->writes |= !m->read_only;
+	use->keeps |= md_bind_keeps_data(m, &s->labels);
+
+	/* A task does not stay with its logs and caches. */
+	bool is_scratch = use->writes && !use->keeps && !md_labels_replaceable(&s->labels);
+	use->own = !is_scratch && (use->by_slot || md_service_runs_alone(s));
+	use->affinity = affinity_of(s, m, use->own);
+	use->exclusive |= !is_scratch && is_exclusive(s, m, use->own);
+	use->together |= !is_scratch && is_written_together(s, m, use->own);
+	use->of_member |= !is_scratch && is_written_by_member(s, m, slot);
+
+	const char *value = backup_label(m, &s->labels);
 	use->creates |= m->bind && m->bind->create_mountpoint;
 	use->only_read |= streq(value, FOLDER_READ_ONLY);
 	use->saved |= folder_label_saves(value);
@@ -754,4 +764,60 @@ bool md_labels_replaceable(const struct str_map *labels)
 bool md_mount_leaves_files(const struct md_mount *m)
 {
 	return m->type == MD_MOUNT_BIND && !m->read_only && m->source && path_keeps_data(m->source);
+}
+
+bool md_source_is_system(const char *path)
+{
+	/* Users keep data below these, but not in them. */
+	static const char *const tops[] = { "/",          "/etc",     "/tmp", "/usr",     "/usr/local",
+		                            "/usr/share", "/usr/src", "/var", "/var/lib", "/var/tmp" };
+	static const char *const trees[] = {
+		"/bin",
+		"/boot",
+		"/etc/group",
+		"/etc/hostname",
+		"/etc/hosts",
+		"/etc/machine-id",
+		"/etc/mesh",
+		"/etc/os-release",
+		"/etc/passwd",
+		"/etc/resolv.conf",
+		"/etc/shadow",
+		"/etc/ssl/certs",
+		"/etc/systemd",
+		"/lib",
+		"/lib64",
+		"/sbin",
+		"/usr/bin",
+		"/usr/lib",
+		"/usr/lib64",
+		"/usr/sbin",
+		"/usr/share/zoneinfo",
+		"/var/cache",
+		"/var/lib/containerd",
+		"/var/lib/docker",
+		"/var/lib/mesh",
+		"/var/lock",
+		"/var/log",
+	};
+
+	for (size_t i = 0; i < ARRAY_SIZE(tops); i++)
+		if (streq(path, tops[i]))
+			return true;
+	for (size_t i = 0; i < ARRAY_SIZE(trees); i++)
+		if (path_below(path, trees[i]))
+			return true;
+	return !path_keeps_data(path);
+}
+
+bool md_bind_keeps_data(const struct md_mount *m, const struct str_map *labels)
+{
+	if (!md_mount_leaves_files(m) || md_labels_replaceable(labels))
+		return false;
+	if (folder_label_saves(backup_label(m, labels)))
+		return true;
+
+	CLEAN_FREE char *source = path_clean(m->source);
+	CLEAN_FREE char *target = path_in_root(m->target);
+	return !md_source_is_system(source) && !path_is_scratch(target);
 }

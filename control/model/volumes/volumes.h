@@ -107,6 +107,7 @@ struct md_volume {
 	char *name;
 	char *path; /* A folder (base/spec/folders.h) has its files here. It comes from a service's spec, never from a node. */
 	bool unsaved; /* The labels of its services keep the folder out of backups. */
+	bool unwritten; /* No label names the folder, and no task has written it or found it empty. So it is only watched. */
 	SCH_LIST(struct md_volume_copy) copies;
 	SCH_LIST(struct md_volume_user) users;
 	bool forgotten; /* the user has said that the next task starts on an empty volume */
@@ -190,8 +191,10 @@ struct md_volume_use {
 	bool saved, unsaved; /* The service's label for the mount asks for backups, or is "false". */
 	bool only_read;      /* That label is FOLDER_READ_ONLY. */
 	bool writes;
-	bool creates; /* A node that lacks the path makes it. */
-	bool shipped; /* The release writes its files into the folder. */
+	bool keeps;            /* What a task writes there is its service's data. */
+	bool binds_if_written; /* No task is known to have written it, so its node must look before a task leaves it. */
+	bool creates;          /* A node that lacks the path makes it. */
+	bool shipped;          /* The release writes its files into the folder. */
 };
 struct md_volume_uses {
 	SCH_LIST(struct md_volume_use) use;
@@ -253,6 +256,10 @@ bool md_mount_is_named(const struct md_mount *m);
 bool md_mount_is_shared(const struct md_mount *m);
 /* Is it a bind mount in which a task can leave files on its node's disk? */
 bool md_mount_leaves_files(const struct md_mount *m);
+/* The same if such files are data. labels are those of the mount's service. */
+bool md_bind_keeps_data(const struct md_mount *m, const struct str_map *labels);
+/* Is this clean path of a node one of the system's, or for its logs and caches? */
+bool md_source_is_system(const char *path);
 /* Do the labels of a service say that its files need not be kept on any one node? */
 bool md_labels_replaceable(const struct str_map *labels);
 /* Do the options of the driver "local" name a file system whose data is not on the node's disks? */

@@ -197,8 +197,7 @@ SCHEMA(SF(1, U32, "Kind", kind, 0),
        SF(2, STR, "Name", name, 0),
        SF(3, STR, "ID", id, 0),
        SF(4, STR, "Service", service, 0),
-       SF(5, BOOL, "Cached", cached, 0),
-       SF(6, BOOL, "made", made, SCH_INTERNAL));
+       SF(5, BOOL, "Cached", cached, 0));
 #undef T
 #define T wire_volumes
 SCHEMA(SF_LIST(1, "Volumes", volumes, wire_volume, 0),

@@ -218,7 +218,6 @@ struct wire_data {
 	char *id;      /* of an image */
 	char *service; /* that has had the bind mount; NULL: a standalone container */
 	bool cached;   /* the node has fetched the image by itself, and no service needs it */
-	bool made;     /* meshd has made the source of the bind mount */
 };
 /* What a node has at a path about which it was asked. */
 #define WIRE_PATHS_MAX 1024

@@ -50,10 +50,10 @@ def deployed(l: Lab, k: int, commit: str) -> None:
 def test_folders_are_restored_or_named(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
     l, repo, disk = fresh_lab(nodes=2, init=False), Restic(tmp_path), tmp_path / "disk"
     form_cluster(l)
-    for folder in "shop/data", "asked", "left":
+    for folder in "shop/data", "absolute", "left":
         (disk / folder).mkdir(parents=True)
-    services = {"db": idle(volumes=["./data:/data"]), "left": idle(volumes=[f"{disk}/left:/data"]),
-                "asked": idle(volumes=[f"{disk}/asked:/data"], deploy={"labels": {"mesh.backup./data": "true"}})}
+    services = {"db": idle(volumes=["./data:/data"]), "absolute": idle(volumes=[f"{disk}/absolute:/data"]),
+                "left": idle(volumes=[f"{disk}/left:/data"], deploy={"labels": {"mesh.backup./data": "false"}})}
     (disk / "shop/stack.yml").write_text(json.dumps({"services": services}))
     l.meshctl(1, "stack", "deploy", "-c", str(disk / "shop/stack.yml"), "shop")
     for name in services:
@@ -70,7 +70,7 @@ def test_folders_are_restored_or_named(fresh_lab: Callable[..., Lab], tmp_path: 
     shutil.rmtree(disk)  # The nodes of a lab share this folder.
     said = restore(l, repo, rc=1)
     assert f"{disk}/left is left out" in said and "1 service waits" in said, said
-    for name in "db", "asked":
+    for name in "db", "absolute":
         assert inside(l, 2, f"shop_{name}", "cat /data/rows") == f"rows of {name}\n"
 
     (disk / "left").mkdir()

@@ -49,6 +49,7 @@ def test_only_what_is_safe_is_replaced_early(lab: Lab, tmp_path: Path) -> None:
     """No service is on a network, so the nodes probe n3 only because the leader asks."""
     began = time.time()
     set_others(lab, "pause")
+    (tmp_path / "settings").write_text("An empty directory would bind db.")
     first = start_on_n3(lab, {"web": [], "db": ["--mount", f"type=bind,src={tmp_path},dst=/data"],
                               "kept": ["-l", "mesh.replace.after=never"], "job": ["--mode", "replicated-job", "--restart-condition", "none"]})
     set_others(lab, "active")

@@ -46,7 +46,9 @@ def container(lab: Lab, name: str) -> Any:
 def test_files_follow_the_releases(lab: Lab, tmp_path: Path) -> None:
     repo, private = Repository(tmp_path), tmp_path / "private"
     private.write_text("ONLY_FOR_ROOT")
-    text = stack(web=service("./html:/srv:ro", "./web.conf:/srv/nested.conf:ro"), other=service("${PWD}/web.conf:/etc/web.conf"))
+    disposable = service("${PWD}/web.conf:/etc/web.conf")
+    disposable["deploy"]["labels"] = ["mesh.volumes=disposable"]
+    text = stack(web=service("./html:/srv:ro", "./web.conf:/srv/nested.conf:ro"), other=disposable)
     (repo.work / "html").mkdir()
     (repo.work / "html/run").write_text("#!/bin/sh\necho ran\n")
     (repo.work / "html/run").chmod(0o4750)

@@ -201,8 +201,8 @@ def test_a_stack_on_two_nodes_is_saved_at_one_moment(managers: Lab, tmp_path: Pa
     for k, name, other, step in (1, "a", "z", 1), (3, "z", "a", 0):
         (tmp_path / name).write_text("0\n")
         l.create("--name", f"shop_{name}", "--label", "com.docker.stack.namespace=shop", "--constraint", f"node.hostname==n{k}", "--stop-signal", "KILL",
-                 "--mount", f"src=shop_{name},dst=/data", "--mount", "src=shop_own,dst=/own", "--mount", f"type=bind,src={tmp_path},dst=/turns", IMAGE, "sh", "-c",
-                 f"echo {name} >/own/name; while usleep 1000; do read i </turns/{other} && for f in /data/n /turns/{name}; do echo $((i+{step})) >$f.new; mv $f.new $f; done; done")
+                 "--mount", f"src=shop_{name},dst=/data", "--mount", "src=shop_own,dst=/own", "--mount", f"type=bind,src={tmp_path},dst=/tmp", IMAGE, "sh", "-c",
+                 f"echo {name} >/own/name; while usleep 1000; do read i </tmp/{other} && for f in /data/n /tmp/{name}; do echo $((i+{step})) >$f.new; mv $f.new $f; done; done")
     wait_for(lambda: int((tmp_path / "z").read_text()) > 3, 30, "the tasks to count")
     assert "Stack shop saved" in l.meshctl(2, "volume", "backup", "--stack", "shop", str(file)).stderr
     l.meshctl(2, "volume", "restore", "--folder", "shop_a", "one", str(file))
@@ -220,6 +220,7 @@ def test_a_stack_on_two_nodes_is_saved_at_one_moment(managers: Lab, tmp_path: Pa
 def test_a_stack_is_saved_and_restored_without_one_of_its_nodes(fresh_lab: Any, tmp_path: Path) -> None:
     l, file, uploads, disk = fresh_lab(nodes=2, plane="nft"), tmp_path / "shop.tar", tmp_path / "uploads", tmp_path / "disk"
     uploads.mkdir()
+    (uploads / "logo").write_text("No task has written this.")
     disk.mkdir()
     shop = ("--label", "com.docker.stack.namespace=shop", "--stop-signal", "KILL")
     on_disk = f"src=mail,dst=/mail,volume-opt=type=none,volume-opt=o=bind,volume-opt=device={disk}"

@@ -75,8 +75,8 @@ def test_a_machine_is_cut_off_while_its_daemon_is_dead(lab: Lab, tmp_path: Path)
     needed.mkdir()
     program.write_text('#!/bin/sh\nexec "$@"\n')
     program.chmod(0o755)
-    create(lab, 3, {"fresh": [], "stale": [",volume-label=mesh.copies.max-age=1.1s"], "picky": ["--mount", f"type=bind,src={needed},dst=/needed"],
-                    "broken": ["--mount", f"type=bind,src={program},dst=/program", "--entrypoint", "/program"],
+    create(lab, 3, {"fresh": [], "stale": [",volume-label=mesh.copies.max-age=1.1s"], "picky": ["--mount", f"type=bind,src={needed},dst=/needed,ro"],
+                    "broken": ["--mount", f"type=bind,src={program},dst=/program,ro", "--entrypoint", "/program"],
                     "patient": ["--label", "mesh.replace.after=never"]})
     patient = lab.wait_running("patient", 1)[0]
     saved = writes(lab, 3, "fresh")[-1]
@@ -193,7 +193,7 @@ def test_a_task_that_has_had_its_stop_signal_finishes(lab: Lab) -> None:
 def test_passes_go_on_while_a_move_waits(lab: Lab, tmp_path: Path) -> None:
     needed = tmp_path / "needed"
     needed.mkdir()
-    create(lab, 3, {"db": ["--mount", f"type=bind,src={needed},dst=/needed"]})
+    create(lab, 3, {"db": ["--mount", f"type=bind,src={needed},dst=/needed,ro"]})
     needed.rmdir()
     move = lab.meshctl(1, "volume", "move", "-d", "db", "n3").stdout.strip()
     wait_for(lambda: "to be prepared on n3" in lab.get(1, f"/_mesh/moves/{move}").get("Waits", ""), 30, "the move to wait", every=0.2)

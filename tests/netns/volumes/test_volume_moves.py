@@ -124,7 +124,7 @@ def test_a_move_outlives_both_daemons_and_the_leader(managers: Any) -> None:
     # The successor lacks this directory, so the move cannot end before the test lets it.
     gate = f"{lab.config}/gate"
     os.mkdir(gate)
-    lab.meshctl(1, "service", "update", "--mount-add", f"type=bind,src={gate},dst=/gate", "db")
+    lab.meshctl(1, "service", "update", "--mount-add", f"type=bind,src={gate},dst=/gate,ro", "db")
     os.rmdir(gate)
     lab.meshctl(1, "volume", "move", "-d", "tossed", f"n{there}")
     assert lab.meshctl(third, "volume", "move", "--cancel", "tossed").stdout == f"tossed stays on n{here}\n"

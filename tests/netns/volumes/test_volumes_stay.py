@@ -197,6 +197,7 @@ def test_a_task_stays_with_its_data(lab: Lab) -> None:
 def test_a_task_stays_with_the_folder_that_was_made_for_it(fresh_lab: Any, tmp_path: Path) -> None:
     lab, file = fresh_lab(nodes=2, plane="nft"), tmp_path / "s.yml"
     (tmp_path / "old").mkdir()
+    (tmp_path / "old/page").write_text("No task has written this.")
     box = f"image: '{IMAGE}', stop_signal: KILL, deploy: {{labels: [mesh.replace.after=1s]}}"
     file.write_text(f"""services:
   db: {{{box}, volumes: ['./data:/data']}}

@@ -7,7 +7,17 @@
 #include "control/features/releases/rollout.h"
 #include "control/features/releases/states.h"
 #include "control/manager/feature/feature.h"
+#include "control/model/objects/node.h"
 #include "control/model/objects/task.h"
+
+/* A node of version 0.5.0 cannot write a single file of a release to the source of a bind mount. */
+static bool nodes_keep_files(const struct store *s)
+{
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		if (n->description.level < STORE_LEVEL_DATA)
+			return false;
+	return true;
+}
 
 /* A service that the release has not reached yet is no drift. */
 static void write_drift(struct jw *w, const struct store *s, const struct md_release *newest)
@@ -40,6 +50,7 @@ static void api_mesh_stack_inspect(struct req *r)
 	jw_kbool(&w, "ShipsFiles", true);
 	jw_kbool(&w, "KeepsFolders", true);
 	jw_kbool(&w, "ProvesFolders", true);
+	jw_kbool(&w, "KeepsFiles", nodes_keep_files(r->store));
 	jw_kint(&w, "WayBack", (int64_t)stack_way_back(r->store, r->arg[0]));
 	write_drift(&w, r->store, all.len ? all.data[all.len - 1] : NULL);
 

@@ -286,13 +286,38 @@ static void write_written_by(struct jw *w, const struct md_volume *v)
 	jw_kstr(w, "WrittenBy", text);
 }
 
+/* Is it a path that is only watched, also by what the nodes have just said? */
+static bool is_unwritten(const struct listing *l, const struct md_volume *v)
+{
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		if (refreshed(l, v->name, c).written)
+			return false;
+	return v->unwritten;
+}
+
+/* A path that is only watched is listed if a user may have to act: when it is missing, or no service has it any more. */
+static bool is_listed(const struct listing *l, const struct md_volume *v)
+{
+	static const struct md_node any;
+	if (!v->copies.n || !is_unwritten(l, v))
+		return v->copies.n;
+
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		if (c->missing)
+			return true;
+
+	CLEAN_VEC struct volume_services services = { 0 };
+	volume_services(l->s, v->name, &any, &services);
+	return !services.len;
+}
+
 static void write_volume(struct jw *w, const struct listing *l, const struct md_volume *v, int64_t backup_at)
 {
 	jw_open(w, '{');
 	jw_kstr(w, "Name", v->name);
 	if (v->path)
 		jw_kstr(w, "Path", v->path);
-	if (v->unsaved)
+	if (v->unsaved || is_unwritten(l, v))
 		jw_kbool(w, "Unsaved", true);
 	write_stacks(w, v);
 	write_mounts(w, v);
@@ -338,7 +363,7 @@ static void write_list(struct jw *w, const struct store *s, const struct map *re
 	jw_open(w, '{');
 	jw_kopen(w, "Volumes", '[');
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
-		if (v->copies.n)
+		if (is_listed(&l, v))
 			write_volume(w, &l, v, md_backup_time(backup, v->name));
 	jw_close(w, ']');
 	if (backup)

@@ -93,7 +93,7 @@ char *volume_plan_note(const struct store_tx *tx, const struct volume_claim *c)
 	md_task_volume_uses(c->service, c->task, &uses);
 	volume_add_task_folders(tx, c->service, c->task, &uses);
 	LIST_EACH(&uses.use, const struct md_volume_use, use) {
-		if (use->affinity == MD_AFFINITY_NONE || (use->shipped && !use->own))
+		if (use->affinity == MD_AFFINITY_NONE || use->binds_if_written || (use->shipped && !use->own))
 			continue;
 		/* Each member has a copy of its own, so that of another one is no news. */
 		if (use->of_member && !use->own)
@@ -184,7 +184,7 @@ void volume_plan_take(struct store_tx *tx, const struct md_service *s, const str
 	volume_add_task_folders(tx, s, t, &uses);
 	replicas_settle(tx, s, &uses);
 	LIST_EACH(&uses.use, const struct md_volume_use, use) {
-		if (use->path)
+		if (use->path && (use->saved || !use->binds_if_written))
 			volume_add_folder(tx, use, n);
 		if (should_bind(tx, s, t, use, mode))
 			volume_bind(tx, use->name, s->spec.name, n);

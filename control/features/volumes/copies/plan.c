@@ -98,9 +98,46 @@ static void list_unchecked_copies(struct volume_plan *p, const struct claimed_vo
 	}
 }
 
+/* The slot's last task may have written the folder just now, so its node has to look again. */
+static void list_unchecked_folder(struct volume_plan *p, const struct claimed_volume *cv)
+{
+	const struct md_task *last = claim_last_started(cv);
+	const struct md_stamp *asked = md_stamp_named(&cv->claim->task->copies, cv->name);
+
+	for (size_t i = 0; i < claim_copies(cv); i++) {
+		const struct md_volume_copy *c = &cv->v->copies.v[i];
+		/* The last task may have been deleted. */
+		bool may_be_last = last ? ID_EQ(last->node, c->node) : c->reported;
+		if (!may_be_last || c->role != COPY_CURRENT || c->missing ||
+		    !claim_can_check(claim_node(cv->tx, c->node.s)))
+			continue;
+		if (asked && c->on_disk >= asked->generation)
+			continue;
+
+		strs_add_once(&p->unchecked, cv->name);
+		strs_add_once(&p->unchecked_on, c->node.s);
+	}
+}
+
+/* A task may save its data when it stops, so its node is asked after that. */
+static bool has_stopping_user(const struct store_tx *tx, const char *name, const char *node)
+{
+	struct store_list here = store_tasks_of_node(store_tx_base(tx), node);
+	for (size_t i = 0; i < here.n; i++) {
+		const struct md_task *t = store_tx_get(tx, STORE_TASK, ((const struct md_meta *)here.v[i])->id);
+		bool stops = t && t->desired_state > MD_TASK_RUNNING && !md_task_ended(t);
+		if (stops && t->status.state >= MD_TASK_STARTING && md_task_mounts(t, name, MD_MOUNTS_WRITABLE))
+			return true;
+	}
+	return false;
+}
+
 void volume_plan_check(const struct volume_plan *p, struct store_tx *tx, struct md_task *t)
 {
 	for (size_t i = 0; i < p->unchecked.n; i++) {
+		if (folder_is_name(p->unchecked.v[i]) && has_stopping_user(tx, p->unchecked.v[i], p->unchecked_on.v[0]))
+			continue;
+
 		struct md_volume *v = volume_edit(tx, p->unchecked.v[i]);
 		if (!md_stamp_named(&t->copies, v->name))
 			*LIST_ADD(&t->copies) =
@@ -409,6 +446,12 @@ void volume_plan_add_folders(struct volume_plan *p, const struct store_tx *tx, c
 	LIST_EACH(&uses.use, const struct md_volume_use, use) {
 		const struct claimed_volume cv = { tx, c, use->name, volume_get(tx, use->name), use->together };
 		const char *home = claim_home(&cv);
+
+		/* A path without data does not hold a task back whose volumes are elsewhere. */
+		if (use->binds_if_written && !use->shipped && !ID_EMPTY(p->node))
+			continue;
+		if (use->binds_if_written && ID_EMPTY(p->node))
+			list_unchecked_folder(p, &cv);
 
 		/* A folder has no standby, and a move may have gone without it. So it stays behind when a volume goes. */
 		bool stays_behind = home && !streq(home, p->node.s) && has_left(p, tx, home);

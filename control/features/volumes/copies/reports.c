@@ -308,8 +308,9 @@ static const char *former_self(const struct store_tx *tx, const struct md_volume
 	return NULL;
 }
 
-static void store_identity(struct md_volume_copy *c, const struct wire_volume *w)
+static void store_identity(struct md_volume *v, struct md_volume_copy *c, const struct wire_volume *w)
 {
+	v->unwritten &= !w->written;
 	c->deleted = w->missing && w->deleted;
 	if (w->missing) {
 		c->written |= w->written;
@@ -373,7 +374,7 @@ static void store_copy(struct store_tx *tx, const struct wire_volume *w, const s
 	c->empty = w->empty;
 	c->missing = w->missing;
 	c->unseen = w->missing && (c->unseen || !n->volumes_known);
-	store_identity(c, w);
+	store_identity(v, c, w);
 	if (w->missing) {
 		volume_give_up_deleted(tx, w->name);
 		return;

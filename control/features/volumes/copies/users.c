@@ -45,7 +45,10 @@ static bool has_writer(const struct md_volume *v)
 /* Moves the use of a bind mount to out if that is a folder. v is the volume of its name, or NULL. */
 static void add_if_folder(struct md_volume_use *bind, const struct md_volume *v, struct md_volume_uses *out)
 {
+	bool is_watched = v && v->unwritten && !bind->saved;
 	if (!v && !bind->saved)
+		return;
+	if (is_watched && !(bind->keeps && bind->affinity == MD_AFFINITY_REQUIRED))
 		return;
 
 	struct md_volume_use *use = LIST_ADD(&out->use);
@@ -55,9 +58,10 @@ static void add_if_folder(struct md_volume_use *bind, const struct md_volume *v,
 		use->affinity = MD_AFFINITY_NONE;
 		use->own = false;
 	}
-	if (use->shipped && use->affinity == MD_AFFINITY_REQUIRED && !was_written(v)) {
+	if (is_watched || (use->shipped && use->affinity == MD_AFFINITY_REQUIRED && !was_written(v))) {
 		use->affinity = MD_AFFINITY_PREFERRED;
-		use->own = false;
+		use->own = use->of_member = false;
+		use->binds_if_written = true;
 	}
 
 	bool may_be_data = use->saved && !use->shipped;

@@ -15,7 +15,7 @@ struct volume_services VEC(const struct md_service *);
 
 /*
  * These three add the folders of a task or a slot to its uses. A bind mount is a folder if its label asks for backups, or if
- * managers know its path. A folder that has only the files of a release binds nobody, and neither does one that is only read.
+ * managers know its path. A folder binds nobody if it is only watched, only read, or has only the files of a release.
  */
 void volume_add_task_folders(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t,
                              struct md_volume_uses *out);

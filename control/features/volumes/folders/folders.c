@@ -8,6 +8,7 @@
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/model/objects/node.h"
+#include "control/model/volumes/backup.h"
 
 #define DATA_MAX (4 * (WIRE_DATA_MAX + 1)) /* At most this many entries of a report are read. */
 
@@ -49,6 +50,32 @@ void folders_warn(const struct md_service_spec *spec, struct str_list *warnings)
 	}
 }
 
+void folders_tell_gains(const struct store *s, const struct md_service *old, const struct md_service_spec *spec,
+                        struct str_list *warnings)
+{
+	const struct md_backup *backup = store_get(s, STORE_BACKUP, MD_BACKUP_ID);
+	if (!backup || !old || !spec->task.container)
+		return;
+
+	LIST_EACH(&spec->task.container->mounts, const struct md_mount, m) {
+		CLEAN_FREE char *label = xasprintf(FOLDER_LABEL "%s", m->target ?: "");
+		if (!md_bind_keeps_data(m, &spec->labels) || smap_get(&spec->labels, label))
+			continue;
+
+		const struct md_volume *v = history_folder(s, spec->name, m->target);
+		if (!v || v->unwritten || !path_same(md_volume_user(v, spec->name, m->target)->source, m->source))
+			continue;
+
+		bool was_left_out = streq(smap_get(&old->spec.labels, label), "false");
+		if (was_left_out || (!v->unsaved && !md_backup_time(backup, v->name)))
+			strs_addf(
+				warnings,
+				"%.300s is saved from the next backup on. To leave it out, give the service the label "
+				"%.200s=false",
+				m->source, label);
+	}
+}
+
 /* ---- what nodes report ---- */
 
 /* Does the node say that the service has left files at the path? */
@@ -62,17 +89,6 @@ static bool lists_files(const struct wire_volumes *disk, const char *service, co
 	return false;
 }
 
-static bool lists_as_made(const struct wire_volumes *disk, const char *path)
-{
-	if (!disk)
-		return false;
-
-	for (size_t i = 0; i < disk->data.n && i < DATA_MAX; i++)
-		if (disk->data.v[i].made && path_same(disk->data.v[i].name, path))
-			return true;
-	return false;
-}
-
 void folders_report(struct orch *orch, const struct wire_volumes *was, const struct wire_volumes *is)
 {
 	for (size_t i = 0; i < is->data.n && i < DATA_MAX; i++) {
@@ -81,19 +97,9 @@ void folders_report(struct orch *orch, const struct wire_volumes *was, const str
 			continue;
 
 		const struct md_service *svc = store_by_name(orch->s, STORE_SERVICE, d->service);
-		bool is_news = d->made ? !lists_as_made(was, d->name) : !lists_files(was, d->service, d->name);
-		if (svc && is_news)
+		if (svc && !lists_files(was, d->service, d->name))
 			orch_dirty(orch, svc->meta.id);
 	}
-}
-
-/* Has the task's node made the folder? A task that an earlier version has started does not say so itself. */
-static bool was_made(const struct md_task *t, const struct map *disks, const char *path)
-{
-	for (size_t i = 0; i < t->status.folders.n; i++)
-		if (path_same(t->status.folders.v[i], path))
-			return true;
-	return lists_as_made(map_get(disks, t->node.s), path);
 }
 
 /* ---- folders ---- */
@@ -110,8 +116,40 @@ static bool has_rival(const struct md_service *svc, struct store_list tasks, con
 	return false;
 }
 
+static bool found_empty(const struct md_task *t, const char *path)
+{
+	for (size_t i = 0; i < t->status.folders.n; i++)
+		if (path_same(t->status.folders.v[i], path))
+			return true;
+	return false;
+}
+
+/* A manager of version 0.5.0 would take a path that is only watched for one with data. */
+static bool may_watch(const struct store_tx *tx, const struct md_volume_use *use)
+{
+	return use->keeps && store_level(store_tx_base(tx)) >= STORE_LEVEL_DATA;
+}
+
+/* Has the node watch the path for writes. */
+static void watch(struct store_tx *tx, const struct md_volume_use *use, const struct md_node *node)
+{
+	const struct md_volume *v = volume_get(tx, use->name);
+	bool is_new = !v || (!v->path && !history_is_written(v));
+
+	volume_add_folder(tx, use, node);
+	if (is_new)
+		volume_edit(tx, use->name)->unwritten = true;
+}
+
+static void take_as_data(struct store_tx *tx, const struct md_volume_use *use, const struct md_node *node)
+{
+	volume_add_folder(tx, use, node);
+	if (volume_get(tx, use->name)->unwritten)
+		volume_edit(tx, use->name)->unwritten = false;
+}
+
 /* Stores the folders of a task on its node, and binds its service. tasks are all tasks of that. */
-static void note_task(struct reconcile *rec, const struct map *disks, struct store_list tasks, const struct md_task *t)
+static void note_task(struct reconcile *rec, struct store_list tasks, const struct md_task *t)
 {
 	struct store_tx *tx = rec->orch->tx;
 	const struct md_node *node = store_tx_get(tx, STORE_NODE, t->node.s);
@@ -122,16 +160,37 @@ static void note_task(struct reconcile *rec, const struct map *disks, struct sto
 
 	md_task_add_bind_uses(rec->svc, t, &binds);
 	LIST_EACH(&binds.use, const struct md_volume_use, use) {
-		bool writes_alone = use->exclusive && use->affinity == MD_AFFINITY_REQUIRED;
-		if (!use->saved && !volume_get(tx, use->name) && !(writes_alone && was_made(t, disks, use->path)))
-			continue;
+		bool writes_alone = use->keeps && (use->affinity == MD_AFFINITY_REQUIRED || use->of_member);
+		const struct md_volume *v = volume_get(tx, use->name);
 
-		volume_add_folder(tx, use, node);
+		if (use->saved || (writes_alone && found_empty(t, use->path)))
+			take_as_data(tx, use, node);
+		else if (may_watch(tx, use))
+			watch(tx, use, node);
+		else if (v && !v->unwritten)
+			volume_add_folder(tx, use, node);
+		else
+			continue;
 		may_bind |= use->own || use->of_member || use->together;
 	}
 
 	if (may_bind && t->slot && !has_rival(rec->svc, tasks, t))
 		volume_plan_take(tx, rec->svc, t, VOLUME_TAKE_RUNNING);
+}
+
+/* A task may write, and fail before the managers have seen it run. */
+static void note_failed_task(struct reconcile *rec, const struct md_task *t)
+{
+	struct store_tx *tx = rec->orch->tx;
+	const struct md_node *node = store_tx_get(tx, STORE_NODE, t->node.s);
+	CLEAN_VOLUME_USES struct md_volume_uses binds = { 0 };
+	if (!node || t->status.state != MD_TASK_FAILED || t->desired_state != MD_TASK_RUNNING)
+		return;
+
+	md_task_add_bind_uses(rec->svc, t, &binds);
+	LIST_EACH(&binds.use, const struct md_volume_use, use)
+		if (!use->saved && may_watch(tx, use))
+			watch(tx, use, node);
 }
 
 /* A service that is stopped, or a job between its runs, has no task that could show where its folders are. */
@@ -142,13 +201,19 @@ static void note_idle_folders(struct reconcile *rec, const struct map *disks)
 	md_add_bind_uses(rec->svc, 1, &binds);
 
 	LIST_EACH(&binds.use, const struct md_volume_use, use) {
-		if (!use->saved || volume_get(tx, use->name))
+		const struct md_volume *v = volume_get(tx, use->name);
+		if ((v && !v->unwritten) || (!use->saved && !may_watch(tx, use)))
 			continue;
 
 		MAP_FOREACH(disks, e) {
 			const struct md_node *node = store_tx_get(tx, STORE_NODE, e->key);
-			if (node && lists_files(e->value, rec->svc->spec.name, use->path))
-				volume_add_folder(tx, use, node);
+			if (!node || !lists_files(e->value, rec->svc->spec.name, use->path))
+				continue;
+
+			if (use->saved)
+				take_as_data(tx, use, node);
+			else
+				watch(tx, use, node);
 		}
 	}
 }
@@ -161,19 +226,26 @@ static bool has_wanted_task(struct store_list tasks)
 	return false;
 }
 
-static bool is_saved_for_any(const struct store *s, const char *name)
+/* Do the labels of the services keep the folder out of backups? Among several services, "true" wins. */
+static bool is_unsaved(const struct reconcile *rec, const struct md_volume_use *own)
 {
-	STORE_EACH(s, STORE_SERVICE, struct md_service, svc) {
+	bool unsaved = own->unsaved;
+
+	STORE_EACH(rec->orch->s, STORE_SERVICE, struct md_service, svc) {
 		CLEAN_VOLUME_USES struct md_volume_uses binds = { 0 };
 		md_add_bind_uses(svc, 1, &binds);
-		LIST_EACH(&binds.use, const struct md_volume_use, use)
-			if (use->saved && streq(use->name, name))
-				return true;
+		LIST_EACH(&binds.use, const struct md_volume_use, use) {
+			if (!streq(use->name, own->name))
+				continue;
+			if (use->saved)
+				return false;
+			unsaved |= use->unsaved;
+		}
 	}
-	return false;
+	return unsaved;
 }
 
-/* The folder keeps what the labels say after its services are removed. Among several services, "true" wins. */
+/* The folder keeps what the labels say after its services are removed. */
 static void note_labels(struct reconcile *rec, uint64_t slot)
 {
 	struct store_tx *tx = rec->orch->tx;
@@ -182,13 +254,12 @@ static void note_labels(struct reconcile *rec, uint64_t slot)
 
 	LIST_EACH(&binds.use, const struct md_volume_use, use) {
 		const struct md_volume *v = volume_get(tx, use->name);
-		if (!v)
+		if (!v || (!use->saved && !use->unsaved && !use->keeps))
 			continue;
 
-		if (use->saved && v->unsaved)
-			volume_edit(tx, use->name)->unsaved = false;
-		else if (use->unsaved && !use->saved && !v->unsaved && !is_saved_for_any(rec->orch->s, use->name))
-			volume_edit(tx, use->name)->unsaved = true;
+		bool wish = use->unsaved && !use->saved;
+		if (wish != v->unsaved && (use->saved || is_unsaved(rec, use) == wish))
+			volume_edit(tx, use->name)->unsaved = wish;
 	}
 }
 
@@ -237,7 +308,9 @@ void folders_note(struct reconcile *rec, const struct map *disks)
 	struct store_list tasks = store_tasks_of_service(rec->orch->s, rec->svc->meta.id);
 	for (size_t i = 0; i < tasks.n; i++)
 		if (history_has_come_up(tasks.v[i]))
-			note_task(rec, disks, tasks, tasks.v[i]);
+			note_task(rec, tasks, tasks.v[i]);
+		else
+			note_failed_task(rec, tasks.v[i]);
 
 	if (!has_wanted_task(tasks))
 		note_idle_folders(rec, disks);

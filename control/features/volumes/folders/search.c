@@ -9,7 +9,7 @@
 
 bool search_are_nested(const struct md_volume *a, const struct md_volume *b)
 {
-	if (!a->path || !b->path || streq(a->path, b->path))
+	if (!a->path || !b->path || a->unwritten || b->unwritten || streq(a->path, b->path))
 		return false;
 	return path_below(a->path, b->path) || path_below(b->path, a->path);
 }

@@ -315,6 +315,8 @@ static int check_folder(const struct move_group *g, const struct store_tx *tx, c
 		if (!other->path || !c || c->role != COPY_CURRENT || c->shared || streq(other->path, path))
 			continue;
 
+		if (other->unwritten)
+			continue;
 		if (path_below(path, other->path))
 			return refuse_nested(path, other->path, err);
 		if (path_below(other->path, path))

@@ -28,7 +28,7 @@ char *staging_make_unique(struct agent *a, const char *prefix, struct mesh_err *
  * Returns the directory in which mesh-volume makes the copy of a volume for a staging folder, or NULL. That of a folder is
  * at its path, and is discarded with the staging folder. The caller frees it.
  */
-char *staging_work(struct agent *a, const char *folder, const struct agent_volume *v, struct mesh_err *err);
+char *staging_work(const char *folder, const struct agent_volume *v, struct mesh_err *err);
 /* Fails with MESH_E_INVALID unless the id and the volume of an order are safe in a path. */
 [[nodiscard]] int staging_check_names(const char *id, const char *name, struct mesh_err *err);
 /* Deletes a staging folder, or one in it, in the background. path may be NULL. */

@@ -10,6 +10,7 @@
 #define EVERY_MS 10000
 #define SOON_MS 50
 #define LEADER_MS 3000
+#define WRITE_PAUSE_MS 1000      /* Writes cause a listing at most this often, because those to caches never end. */
 #define LIST_PAUSE_FACTOR 10     /* The pause after a listing is this many times its duration. */
 #define MEASURE_PAUSE_FACTOR 200 /* The pause after a measurement is this many times its duration. */
 #define ASK_NS (500 * NS_PER_MS)
@@ -34,6 +35,8 @@ struct inventory {
 	uv_timer_t timer;
 	struct wire_volumes last;
 	struct folder_watch *watch;
+	uv_poll_t *writes;     /* It waits for the first write to a watched folder. It may be NULL. */
+	uint64_t write_after;  /* The next write causes no listing before this uv_now. */
 	struct str_list looks; /* The leader wants to know what is at these paths. */
 	uint64_t armed, frozen;
 	bool reported;           /* The list in the field last was sent to the leader. */
@@ -180,6 +183,35 @@ static void serve_waiters(struct inventory *v, bool listed)
 	}
 }
 
+/* A machine may be lost at any moment, so the leader hears of a folder's first write at once. */
+static void on_write(uv_poll_t *poll, int, int)
+{
+	struct inventory *v = poll->data;
+	(void)uv_poll_stop(poll); /* It cannot fail. */
+	if (v->listing)
+		return;
+
+	uint64_t now = uv_now(v->env.loop);
+	uint64_t at = MAX(now, MAX(v->write_after, v->list_after));
+	v->write_after = at + WRITE_PAUSE_MS;
+	if (uv_timer_get_due_in(&v->timer) > at - now)
+		uv_timer_start(&v->timer, on_timer, at - now, 0);
+}
+
+/* If this fails, the next regular listing finds the write. */
+static void await_write(struct inventory *v)
+{
+	int fd = folder_watch_fd(v->watch);
+	if (!v->writes && fd >= 0) {
+		CLEAN_FREE uv_poll_t *poll = XNEW(uv_poll_t);
+		poll->data = v;
+		if (!uv_poll_init(v->env.loop, poll, fd))
+			v->writes = TAKE(poll);
+	}
+	if (v->writes)
+		(void)uv_poll_start(v->writes, UV_READABLE, on_write);
+}
+
 static uint64_t next_listing_ms(const struct inventory *v)
 {
 	if (v->hurry)
@@ -218,6 +250,7 @@ static void on_listed(void *arg, const struct wire_volumes *found)
 	if (v->changed)
 		list_soon(v);
 
+	await_write(v);
 	measure_if_due(v);
 }
 
@@ -325,10 +358,17 @@ static void on_closed(uv_handle_t *h)
 	free_when_done(v);
 }
 
+static void free_handle(uv_handle_t *h)
+{
+	free(h);
+}
+
 void inventory_close(struct inventory *v)
 {
 	v->closing = true;
 	v->covered = v->waiters.len;
 	serve_waiters(v, false);
+	if (v->writes)
+		uv_close((uv_handle_t *)TAKE(v->writes), free_handle);
 	uv_close((uv_handle_t *)&v->timer, on_closed);
 }

@@ -185,7 +185,7 @@ int agent_move_receive(struct agent *a, const char *id, const struct agent_volum
 		return err->code;
 
 	CLEAN_FREE char *folder = staging_make(a, STAGING_MOVE, id, err);
-	CLEAN_FREE char *work = folder ? staging_work(a, folder, meta, err) : NULL;
+	CLEAN_FREE char *work = folder ? staging_work(folder, meta, err) : NULL;
 	if (!work)
 		return err->code;
 

@@ -175,7 +175,7 @@ static int start_unpack(struct volume_restore *r, const struct volume_restore_sp
 	r->folder = staging_make_unique(r->a, STAGING_RESTORE, err);
 	if (!r->folder)
 		return err->code;
-	CLEAN_FREE char *work = staging_work(r->a, r->folder, &r->meta, err);
+	CLEAN_FREE char *work = staging_work(r->folder, &r->meta, err);
 	if (!work || make_top(work, r->meta.proof.file ? NULL : r->meta.mountpoint, err))
 		return err->code;
 

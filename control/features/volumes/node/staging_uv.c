@@ -9,7 +9,6 @@
 #include "base/os/io.h"
 #include "base/os/log.h"
 #include "control/agent/core/work.h"
-#include "control/agent/volume/binds.h"
 #include "control/agent/volume/folder.h"
 #include "control/agent/volume/folder_list.h"
 #include "control/agent/volume/folder_replace.h"
@@ -59,7 +58,7 @@ static char *work_path(const char *folder, const struct agent_volume *v)
 	return xasprintf("%s/%s", folder, v->name);
 }
 
-char *staging_work(struct agent *a, const char *folder, const struct agent_volume *v, struct mesh_err *err)
+char *staging_work(const char *folder, const struct agent_volume *v, struct mesh_err *err)
 {
 	CLEAN_FREE char *work = work_path(folder, v);
 	if (!v->path)
@@ -70,7 +69,7 @@ char *staging_work(struct agent *a, const char *folder, const struct agent_volum
 		(void)mesh_fail(err, -errno, "cannot create '%s'", link);
 		return NULL;
 	}
-	if ((!v->proof.file && binds_make(a->state_dir, v->path, err)) || fs_make_dirs(work, 0700, err))
+	if ((!v->proof.file && fs_make_dirs(v->path, 0755, err)) || fs_make_dirs(work, 0700, err))
 		return NULL;
 	return TAKE(work);
 }

@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "control/manager/orchestrator/services/slots.h"
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/tasks/lost.h"
@@ -454,10 +455,9 @@ void update_count(struct reconcile *rec)
 		return;
 
 	rec->untried = is_untried(rec);
-	bool starts_first = update_starts_first(rec->svc);
 	VEC_EACH(&rec->slots, struct slot, s)
 		if (!s->surplus)
-			slot_enter(rec, s, phase_of(rec, s, starts_first));
+			slot_enter(rec, s, phase_of(rec, s, slot_updates_first(rec, s)));
 
 	rec->pace.limit = rec->config->parallelism ?: UINT64_MAX;
 	if (md_is_stateful(&rec->svc->spec.labels))

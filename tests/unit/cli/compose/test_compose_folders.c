@@ -73,6 +73,7 @@ static int deploy(struct site *s, const char *services)
 
 	c.deployed = site_deployed;
 	c.keeps_folders = site_keeps_folders;
+	c.keeps_files = site_keeps_folders;
 	c.written = site_written;
 	c.deployed_arg = s;
 	int rc = compose_plan(&c, "s", &plan, &s->err);
@@ -109,13 +110,14 @@ static void each_kind_of_mount_gets_its_labels(void **)
 		{ "volumes: ['./data:/d:ro']", "/shop/data|" FOLDER_READ_ONLY "|" },
 		{ "volumes: ['/mnt/data:/d']", "/mnt/data||" },
 		{ "volumes: [{type: bind, source: /mnt/data, target: /d, bind: {create_host_path: true}}]",
-		  "/mnt/data|false|" },
+		  "/mnt/data||" },
+		{ "volumes: ['./file.tracked:/d:ro']", "||ro part" },
 		{ "volumes: ['./data:/d'], deploy: {labels: [mesh.backup./d=false]}", "/shop/data|false|" },
 		{ "volumes: ['./data:/d'], deploy: {labels: [mesh.volumes=disposable]}", "/shop/data||" },
 		{ "volumes: ['./tracked:/d']", "/srv/mesh/s/tracked|true|folder part" },
 		{ "volumes: ['./tracked:/d:ro']", "||ro part" },
 		{ "volumes: ['./tracked:/d'], deploy: {labels: [mesh.volumes=disposable]}", "||rw part" },
-		{ "volumes: ['./file.tracked:/d']", "||rw part" },
+		{ "volumes: ['./file.tracked:/d']", "/srv/mesh/s/file.tracked|true|file part" },
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct site s = { 0 };

@@ -2,6 +2,7 @@
 /* A node tells the data of a folder from other files at its path, and puts nothing into the folder. */
 #include "control/agent/volume/folder_proof.h"
 
+#include "control/agent/volume/folder.h"
 #include "control/agent/volume/folder_walk.h"
 #include "tests/support/shell.h"
 #include "tests/support/test.h"
@@ -174,6 +175,30 @@ static void a_single_file_may_be_saved_anew(void **)
 	assert_true(folder_proof_missing(&proof, data));
 }
 
+static void caches_and_special_files_are_no_data(void **)
+{
+	in_dir("mkdir -p data/lib/__pycache__ data/build && echo 1 | tee data/lib/__pycache__/a.pyc >data/build/a.o");
+	in_dir("mkfifo data/fifo && echo Signature: other >data/build/CACHEDIR.TAG");
+	assert_true(folder_has_files(data));
+	assert_false(folder_file_is_cached(data, "/build/a.o"));
+
+	in_dir("echo Signature: 8a477f597d28d172789f06886806bc55 >data/build/CACHEDIR.TAG");
+	assert_true(folder_is_empty(data) && folder_is_scratch(data));
+	assert_true(folder_file_is_cached(data, "/build/a.o") && folder_file_is_cached(data, "/lib/__pycache__/a.pyc"));
+
+	in_dir("echo 1 >data/lib/rows");
+	assert_false(folder_is_empty(data) || folder_is_scratch(data) || folder_file_is_cached(data, "/lib/rows"));
+}
+
+static void links_to_the_system_and_the_state_directory_are_no_folders(void **)
+{
+	CLEAN_FREE char *volumes = xasprintf("%s/volumes/rows", other);
+	CLEAN_FREE char *stack = xasprintf("%s/shop/data", other);
+	in_dir("ln -s /etc data");
+	assert_true(folder_is_system(other, data) && folder_is_system(other, dir) && folder_is_system(other, volumes));
+	assert_false(folder_is_system(other, stack));
+}
+
 #define IN_DIR(test) cmocka_unit_test_setup_teardown(test, make_dir, remove_dir)
 
 int main(void)
@@ -193,6 +218,8 @@ int main(void)
 		IN_DIR(a_link_leads_to_the_same_directory_and_a_copy_does_not),
 		IN_DIR(an_inner_disk_is_missed_until_its_mount_point_has_files),
 		IN_DIR(a_single_file_may_be_saved_anew),
+		IN_DIR(caches_and_special_files_are_no_data),
+		IN_DIR(links_to_the_system_and_the_state_directory_are_no_folders),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

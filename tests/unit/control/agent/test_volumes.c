@@ -13,10 +13,11 @@
 
 #include "base/os/fs.h"
 #include "base/core/mem.h"
-#include "control/agent/volume/binds.h"
+#include "base/spec/folders.h"
 #include "control/migrate/disk.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
+#include "tests/support/shell.h"
 
 static struct str_map options(const char *type, const char *device, const char *o)
 {
@@ -132,50 +133,39 @@ static void a_folder_that_cannot_be_read_is_not_empty(void **)
 	assert_true(volume_empty("/proc/missing"));
 }
 
-static void a_node_knows_the_folders_that_it_has_made(void **)
+/* Version 0.5.0 has taken a folder with code for written, after a task had run the command in it. */
+static bool stays_written(const char *command)
 {
 	char dir[] = "/tmp/mesh-binds-XXXXXX";
 	assert_non_null(mkdtemp(dir));
-	CLEAN_FREE char *above = xasprintf("%s/data", dir), *below = xasprintf("%s/data/db/", dir);
-	assert_int_equal(binds_make(dir, dir, NULL), 0);
-	for (int i = 0; i < 2; i++)
-		assert_int_equal(binds_make(dir, below, NULL), 0);
-	assert_true(binds_made(dir, below) && binds_made(dir, above));
-	assert_false(binds_made(dir, dir));
-	fs_remove_tree(dir);
-}
+	assert_int_equal(
+		shell("cd %s && mkdir -p binds volumes app/__pycache__ && echo code >app/main.py && sleep 0.02 && "
+	              "ln -s web:$PWD/app binds/1 && sleep 0.02 && cd app && echo 1 >__pycache__/main.pyc && %s",
+	              dir, command),
+		0);
 
-/* An earlier release has noted the source so many seconds before the folder came. */
-static bool is_taken_for_made(int seconds)
-{
-	char dir[] = "/tmp/mesh-binds-XXXXXX";
-	struct statx st;
-	struct wire_volumes list = { 0 };
-	assert_non_null(mkdtemp(dir));
-	CLEAN_FREE char *source = xasprintf("%s/data", dir), *rows = xasprintf("%s/rows", source);
-	CLEAN_FREE char *binds = xasprintf("%s/binds", dir), *link = xasprintf("%s/1", binds),
-			*text = xasprintf("db:%s", source);
-	assert_false(fs_make_dirs(rows, 0700, NULL) || mkdir(binds, 0700) || symlink(text, link));
-	if (statx(AT_FDCWD, source, 0, STATX_BTIME, &st) || !(st.stx_mask & STATX_BTIME)) {
-		fs_remove_tree(dir);
-		skip();
-	}
-	const struct timespec noted = { st.stx_btime.tv_sec - seconds, st.stx_btime.tv_nsec };
-	assert_int_equal(utimensat(AT_FDCWD, link, (struct timespec[]){ noted, noted }, AT_SYMLINK_NOFOLLOW), 0);
+	CLEAN_FREE char *volumes = xasprintf("%s/volumes", dir);
+	CLEAN_FREE char *path = xasprintf("%s/app", dir);
+	CLEAN_FREE char *name = folder_name(path);
+	struct agent_volume old = {
+		.name = name, .driver = (char[]){ "local" }, .created_at = INT64_MAX, .path = path
+	};
+	folder_proof_update(&old.proof, path, 0);
+	old.proof.written = true;
+	old.proof.sample = (char[]){ "__pycache__/main.pyc" };
+	assert_int_equal(volume_make(volumes, &old, NULL), 0);
 
+	SCH_LOCAL(agent_volume, now);
 	assert_int_equal(migrate_disk(dir, NULL), 0);
-	assert_true(binds_list(dir, &list) && list.data.n == 1);
-	bool made = list.data.v[0].made;
-	assert_int_equal(binds_made(dir, source), made);
-	sch_clear(&wire_volumes_schema, &list);
+	assert_int_equal(volume_read(volumes, name, &now), 0);
 	fs_remove_tree(dir);
-	return made;
+	return now.proof.written;
 }
 
-static void a_folder_of_an_earlier_release_is_known_by_its_age(void **)
+static void a_cache_of_an_earlier_release_is_no_write(void **)
 {
-	assert_true(is_taken_for_made(1));
-	assert_false(is_taken_for_made(-1) || is_taken_for_made(60));
+	assert_false(stays_written("true"));
+	assert_true(stays_written("echo row >rows && touch -d @1 rows"));
 }
 
 int main(void)
@@ -185,8 +175,7 @@ int main(void)
 		cmocka_unit_test(what_is_no_option_is_refused),
 		cmocka_unit_test(a_folder_that_cannot_be_read_is_not_empty),
 		cmocka_unit_test(half_written_ones_are_recovered),
-		cmocka_unit_test(a_node_knows_the_folders_that_it_has_made),
-		cmocka_unit_test(a_folder_of_an_earlier_release_is_known_by_its_age),
+		cmocka_unit_test(a_cache_of_an_earlier_release_is_no_write),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

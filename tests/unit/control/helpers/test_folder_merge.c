@@ -107,6 +107,36 @@ static void damaged_entries_are_passed_over(void **)
 	map_free_values(&read);
 }
 
+/* Merges a single file with this text into folder/users. */
+static void release_single(const char *text)
+{
+	char why[256] = "";
+	CLEAN_FREE char *folder = xasprintf("%s/folder", dir);
+	assert_int_equal(shell("cd %s && echo %s >file && touch -d @1000000000 file", dir, text), 0);
+
+	CLEAN_CLOSE int from = open(dir, O_RDONLY | O_DIRECTORY);
+	CLEAN_CLOSE int to = open(folder, O_RDONLY | O_DIRECTORY);
+	if (merge_single(from, "file", to, "users", why, sizeof(why)))
+		fail_msg("%s", why);
+}
+
+static void a_single_file_keeps_its_writes_also_after_a_restore(void **)
+{
+	CLEAN_FREE char *file = xasprintf("%s/folder/users", dir);
+	assert_shell("touch users");
+	release_single("root");
+	assert_true(folder_is_empty(file));
+
+	assert_shell("echo ann >>users && rm .mesh-files.users");
+	for (int i = 0; i < 2; i++)
+		release_single("root");
+	assert_false(folder_is_empty(file));
+	assert_shell("test \"$(echo *) $(xargs <users)\" = 'users root ann'");
+
+	release_single("admin");
+	assert_shell("test \"$(cat users users.mesh-old | xargs)\" = 'admin root ann'");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -115,6 +145,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_write_in_the_second_of_the_release_is_seen, make_dir, remove_dir),
 		cmocka_unit_test_setup_teardown(a_file_with_the_same_contents_is_not_set_aside, make_dir, remove_dir),
 		cmocka_unit_test_setup_teardown(a_manifest_that_is_no_file_counts_as_empty, make_dir, remove_dir),
+		cmocka_unit_test_setup_teardown(a_single_file_keeps_its_writes_also_after_a_restore, make_dir,
+		                                remove_dir),
 		cmocka_unit_test(damaged_entries_are_passed_over),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -100,6 +100,25 @@ static void members_of_release(struct md_service_spec *s)
 	smap_set(&s->labels, "mesh.stateful", "true");
 }
 
+static void data_disposable(struct md_service_spec *s)
+{
+	data(s);
+	disposable(s);
+}
+
+static void of_logs(struct md_service_spec *s)
+{
+	data(s);
+	str_set(&s->task.container->mounts.v[0].target, "/var/log/db");
+}
+
+static void starts_first(struct md_service_spec *s)
+{
+	data(s);
+	s->update = XNEW(struct md_update_config);
+	*s->update = (struct md_update_config){ .parallelism = 1, .order = MD_ORDER_START_FIRST };
+}
+
 static void no_labels(struct md_service_spec *s)
 {
 	smap_clear(&s->labels);
@@ -126,9 +145,21 @@ static void db_on_n1(struct world *w, uint64_t replicas, void (*set)(struct md_s
 static void bound_db(struct world *w, void (*set)(struct md_service_spec *))
 {
 	db_on_n1(w, 1, set);
-	says_made(w, 1, "/p/data");
+	says_empty(w, 1, "/p/data");
 	assert_true(is_bound(w, "db", 1));
 	assert_string_equal(folder(w)->path, "/p/data");
+}
+
+/* n1 lists the folder with files, and with the stamp that the leader has given it. */
+static void lists(struct world *w, bool written)
+{
+	CLEAN_FREE char *name = folder_name("/p/data");
+	const char *id = world_node(w, "n1")->meta.id;
+	struct wire_volume v = { .name = name, .size = 1, .written = written, .created_at = 1 };
+
+	v.stamp.generation = md_volume_copy_on(folder(w), id)->generation;
+	volumes_report(w->b, id, &(struct wire_volumes){ .volumes = { &v, 1 } });
+	run(w);
 }
 
 /* ---- tests ---- */
@@ -249,14 +280,11 @@ static void other_mounts_bind_nobody(void **)
 	static const struct {
 		void (*set)(struct md_service_spec *);
 		uint64_t replicas;
-		const char *made;
-	} cases[] = {
-		{ data, 1, "/other" }, { read_only, 1, "/p/data" }, { data, 2, "/p/data" }, { global, 1, "/p/data" }
-	};
+	} cases[] = { { read_only, 1 }, { data, 2 }, { global, 1 }, { of_logs, 1 }, { data_disposable, 1 } };
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct world w;
 		db_on_n1(&w, cases[i].replicas, cases[i].set);
-		says_made(&w, 0, cases[i].made);
+		says_empty(&w, 0, "/p/data");
 		assert_false(is_bound(&w, "db", 0));
 		node_is(&w, "n1", MD_NODE_READY, MD_AVAIL_DRAIN);
 		assert_int_equal(on_node(&w, "n1"), 0);
@@ -270,7 +298,7 @@ static void a_task_waits_for_a_volume_and_the_folder_beside_it(void **)
 {
 	struct world w;
 	db_on_n1(&w, 1, with_volume);
-	says_made(&w, 1, "/p/data");
+	says_empty(&w, 1, "/p/data");
 	NODE_EDIT(&w, "n1", smap_set(&n->spec.labels, MD_LABEL_DRAIN, MD_DRAIN_STOP));
 	node_is(&w, "n1", MD_NODE_DOWN, MD_AVAIL_DRAIN);
 	assert_true(starts_with(where(&w, "db"), MD_VOLUME_WAITS));
@@ -282,22 +310,127 @@ static void each_slot_has_its_own_folder(void **)
 {
 	struct world w;
 	db_on_n1(&w, 2, by_slot);
-	says_made(&w, 2, "/p/2");
+	says_empty(&w, 2, "/p/2");
 	assert_false(is_bound(&w, "db", 1));
 	assert_true(is_bound(&w, "db", 2));
 	world_close(&w);
 }
 
-static void a_report_binds_a_task_from_before_the_upgrade(void **)
+static void a_path_binds_once_a_task_has_written_it(void **)
+{
+	for (int written = 0; written <= 1; written++) {
+		struct world w;
+		db_on_n1(&w, 1, data);
+		lists(&w, written);
+		assert_int_equal(folder(&w)->unwritten, !written);
+		assert_non_null(md_volume_user(folder(&w), "db", "/data"));
+		assert_int_equal(is_bound(&w, "db", 1), written);
+
+		node_is(&w, "n1", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+		assert_running(&w, "db", NULL, !written);
+		world_close(&w);
+	}
+}
+
+static void a_drain_asks_the_node_for_the_last_writes(void **)
+{
+	for (int written = 0; written <= 1; written++) {
+		struct world w;
+		db_on_n1(&w, 1, data);
+		lists(&w, false);
+		node_is(&w, "n1", MD_NODE_READY, MD_AVAIL_DRAIN);
+		assert_says(where(&w, "db"), "if n1 finds volume /p/data still unwritten");
+
+		lists(&w, written);
+		assert_running(&w, "db", NULL, 1);
+		assert_int_equal(streq(where(&w, "db"), "n1"), written);
+		world_close(&w);
+	}
+}
+
+static void a_task_that_fails_at_once_may_have_written(void **)
 {
 	struct world w;
-	struct wire_data d = { WIRE_BIND, (char[]){ "/p/data" }, .service = (char[]){ "db" }, .made = true };
-	db_on_n1(&w, 1, data);
+	cluster(&w);
+	world_add_service(&w, "db", 1, data);
+	world_settle(&w);
+	CLEAN_FREE char *first = xstrdup(where(&w, "db"));
 	assert_null(folder(&w));
 
-	volumes_report(w.b, world_node(&w, "n1")->meta.id, &(struct wire_volumes){ .data = { &d, 1 } });
+	world_status(&w, wanted(&w, "db", 1)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
+	node_is(&w, first, MD_NODE_READY, MD_AVAIL_PAUSE);
+	assert_says(where(&w, "db"), "still unwritten");
+	world_close(&w);
+}
+
+static void replicas_that_have_written_fail_over(void **)
+{
+	struct world w;
+	db_on_n1(&w, 2, data);
+	lists(&w, true);
+	assert_false(folder(&w)->unwritten);
+	node_is(&w, "n1", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+	assert_running(&w, "db", "bb:1", 2);
+	assert_string_not_equal(where(&w, "db"), "n1");
+	world_close(&w);
+}
+
+static void only_a_written_folder_changes_the_order_of_an_update(void **)
+{
+	for (int written = 0; written <= 1; written++) {
+		struct world w;
+		db_on_n1(&w, 1, starts_first);
+		lists(&w, written);
+		world_update(&w, "db", image2);
+		world_settle(&w);
+		assert_int_equal(wanted(&w, "db", 1)->desired_state, written ? MD_TASK_READY : MD_TASK_RUNNING);
+
+		run(&w);
+		assert_running(&w, "db", "bb:2", 1);
+		assert_string_equal(where(&w, "db"), "n1");
+		world_close(&w);
+	}
+}
+
+static void mounts_of_the_system_keep_no_data(void **)
+{
+	static const struct {
+		const char *source, *target;
+		bool keeps;
+	} cases[] = {
+		{ "/", "/host" },
+		{ "//", "/host" },
+		{ "/etc", "/e" },
+		{ "/proc", "/p" },
+		{ "/etc/localtime", "/l" },
+		{ "/var/run/docker.sock", "/s" },
+		{ "/var/lib/docker/volumes", "/v" },
+		{ "/var/lib/mesh", "/m" },
+		{ "/var/log/nginx", "/l" },
+		{ "/tmp", "/t" },
+		{ "/srv/cache", "/var/cache/app" },
+		{ "/etc/letsencrypt", "/certs", true },
+		{ "/var/lib/mysql", "/db", true },
+		{ "/tmp/rows", "/d", true },
+	};
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+		const struct md_mount m = { MD_MOUNT_BIND, (char *)cases[i].source, (char *)cases[i].target };
+		if (md_bind_keeps_data(&m, &(struct str_map){ 0 }) != cases[i].keeps)
+			fail_msg("%s:%s", m.source, m.target);
+	}
+}
+
+static void a_folder_is_saved_when_its_label_goes(void **)
+{
+	struct world w;
+	db_on_n1(&w, 1, data);
+	world_update(&w, "db", label_false);
+	lists(&w, true);
+	assert_true(folder(&w)->unsaved && is_bound(&w, "db", 1));
+
+	world_update(&w, "db", no_labels);
 	run(&w);
-	assert_true(is_bound(&w, "db", 1));
+	assert_false(folder(&w)->unsaved);
 	world_close(&w);
 }
 
@@ -542,7 +675,13 @@ int main(void)
 		cmocka_unit_test(other_mounts_bind_nobody),
 		cmocka_unit_test(a_task_waits_for_a_volume_and_the_folder_beside_it),
 		cmocka_unit_test(each_slot_has_its_own_folder),
-		cmocka_unit_test(a_report_binds_a_task_from_before_the_upgrade),
+		cmocka_unit_test(a_path_binds_once_a_task_has_written_it),
+		cmocka_unit_test(a_drain_asks_the_node_for_the_last_writes),
+		cmocka_unit_test(a_task_that_fails_at_once_may_have_written),
+		cmocka_unit_test(replicas_that_have_written_fail_over),
+		cmocka_unit_test(only_a_written_folder_changes_the_order_of_an_update),
+		cmocka_unit_test(mounts_of_the_system_keep_no_data),
+		cmocka_unit_test(a_folder_is_saved_when_its_label_goes),
 		cmocka_unit_test(stored_bindings_migrate),
 		cmocka_unit_test(a_binding_that_was_ended_does_not_migrate_again),
 		cmocka_unit_test(services_that_share_a_folder_stay_together),

@@ -1,0 +1,122 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What a task has written to a bind mount is its service's data, however the mount is spelled.
+
+Each daemon has a directory of its own over /srv, as in test_folders.py."""
+import os
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+from meshlab import IMAGE, Lab, wait_for
+from repository import Repository
+from restic_server import Restic
+from test_folders import Site, nodes, service, site, stack
+
+__all__ = ["nodes", "site"]
+
+ON_N2 = {"constraints": ["node.role==worker"]}
+CACHES = ("mkdir -p lib/__pycache__ build; echo 1 >lib/__pycache__/a.pyc; mkfifo fifo; "
+          "echo Signature: 8a477f597d28d172789f06886806bc55 >build/CACHEDIR.TAG; echo 1 >build/a.o")
+
+
+def provide(site: Site, *paths: str) -> None:
+    """Gives each node a directory with a file at each path."""
+    for k in site.lab.nodes:
+        for path in paths:
+            site.on_node(k, path).mkdir(parents=True)
+            site.on_node(k, f"{path}/settings").write_text("of the owner")
+
+
+def paths(site: Site) -> list[str]:
+    return sorted(row.split("|")[0] for row in site.listed())
+
+
+def marks(lab: Lab, k: int) -> list[int]:
+    """Returns the number of marks in each fanotify group of node k."""
+    fds = Path(f"/proc/{lab.pid(k)}/fd")
+    groups = [fd for fd in fds.iterdir() if "fanotify" in os.path.realpath(fd)]
+    return [(fds.parent / "fdinfo" / fd.name).read_text().count("fanotify mnt_id") for fd in groups]
+
+
+def test_a_write_just_before_a_drain_binds_and_a_cache_does_not(site: Site) -> None:
+    provide(site, "/srv/rows", "/srv/code")
+    site.ctl("node", "update", "--availability", "pause", "n1")
+    site.deploy(db=service("/srv/rows:/d", "/:/host"), web=service("/srv/code:/d"))
+    site.task("db")
+    site.sh("web", "true")
+    site.ctl("node", "update", "--availability", "active", "n1")
+    assert paths(site) == []
+
+    site.sh("web", f"cd /d; {CACHES}")
+    site.on_node(2, "/srv/code/settings").write_text("edited by the owner")
+    site.sh("db", "echo one >/d/rows")
+    site.ctl("node", "update", "--availability", "drain", "n2")
+    wait_for(lambda: [site.lab.node_number(t) for t in site.lab.running("shop_web")] == [1], 30, "web to leave")
+    assert site.node_of("db") == 2 and site.sh("db", "cat /d/rows") == ["one"]
+    assert paths(site) == ["/srv/rows"]
+
+
+@pytest.mark.long
+def test_many_folders_share_one_group(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+    def written() -> list[str]:
+        return [v["Path"] for v in lab.get(1, "/_mesh/volumes")["Volumes"] if v["Copies"][0].get("Written")]
+
+    lab, many = fresh_lab(nodes=1, plane="nft"), [tmp_path / str(n) for n in range(140)]
+    for path in many:
+        path.mkdir()
+        (path / "settings").write_text("of the owner")
+    mounts = [f"--mount=type=bind,src={path},dst=/d/{path.name}" for path in many]
+    lab.create("--name", "app", "--stop-signal", "KILL", *mounts, IMAGE)
+    wait_for(lambda: marks(lab, 1) == [len(many)], 30, "the marks", every=0.5)
+
+    (many[0] / "settings").write_text("edited by the owner")
+    lab.exec(lab.running("app")[0], "sh", "-c", f"echo one >/d/{many[-1].name}/rows")
+    assert wait_for(written, 30, "the write", every=1) == [str(many[-1])]
+    assert marks(lab, 1) == [len(many) - 1]
+
+
+def test_a_node_reports_a_first_write_at_once(site: Site) -> None:
+    provide(site, "/srv/first")
+    site.deploy(db=service("/srv/first:/d", placement=ON_N2))
+    site.task("db")
+    wait_for(lambda: marks(site.lab, 2) == [1] and paths(site) == [], what="the mark")
+
+    # The next regular listing is ten seconds away.
+    site.sh("db", "echo one >/d/rows")
+    wait_for(lambda: marks(site.lab, 2) == [0], 3, "the node to read of the write")
+
+
+def test_a_deploy_says_what_backups_gain(site: Site, tmp_path: Path) -> None:
+    provide(site, "/srv/gained")
+    site.ctl("backup", "configure", *Restic(tmp_path).flags)
+    site.deploy(db=service("/srv/gained:/d", placement=ON_N2, labels=["mesh.backup./d=false"]))
+    site.sh("db", "echo one >/d/rows")
+    wait_for(lambda: any(c["Bound"] for v in site.lab.get(1, "/_mesh/volumes")["Volumes"] for c in v["Copies"]), what="the binding")
+    assert "/srv/gained of service shop_db is left out" in site.ctl("backup", "run")
+
+    assert "/srv/gained is saved from the next backup on" in site.deploy(db=service("/srv/gained:/d", placement=ON_N2))
+    assert "left out" not in site.ctl("backup", "run")
+    assert "is saved" not in site.deploy(db=service("/srv/gained:/d", placement=ON_N2))
+
+
+def test_writes_to_a_single_file_of_a_release_are_kept(site: Site, tmp_path: Path) -> None:
+    def release(version: int, text: str) -> None:
+        db = {**service("./users:/users", placement=ON_N2), "environment": [f"V={version}"]}
+        repo.push({"stack.yml": stack(db=db), "users": text})
+        site.ctl("stack", "follow", repo.bare, "-c", "stack.yml", "shop")
+
+    def is_written() -> bool:
+        return any(c.get("Written") for v in site.lab.get(1, "/_mesh/volumes")["Volumes"] for c in v["Copies"])
+
+    repo = Repository(tmp_path)
+    release(1, "root\n")
+    release(2, "admin\n")
+    assert site.sh("db", "cat /users") == ["admin"] and not is_written()
+
+    site.sh("db", "echo ann >>/users")
+    release(3, "admin\n")
+    assert site.sh("db", "echo $V; cat /users") == ["3", "admin", "ann"] and is_written()
+
+    release(4, "other\n")
+    assert site.sh("db", "cat /users") == ["other"]
+    assert site.on_node(2, "/srv/mesh/shop/users.mesh-old").read_text() == "admin\nann\n"
