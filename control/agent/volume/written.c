@@ -7,6 +7,7 @@
 
 #include "base/os/clock.h"
 #include "base/os/log.h"
+#include "control/agent/volume/folder.h"
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_options.h"
 
@@ -54,15 +55,6 @@ static bool is_new_file(const FTSENT *e, const struct moments *at)
 	return is_after(st->st_mtim, at->created) || (at->filled.tv_sec && is_born_after(e, at->filled));
 }
 
-static bool is_cache(const FTSENT *e)
-{
-	if (e->fts_info != FTS_D)
-		return false;
-
-	CLEAN_FREE char *tag = xasprintf("%s/CACHEDIR.TAG", e->fts_path);
-	return streq(e->fts_name, "__pycache__") || !faccessat(AT_FDCWD, tag, F_OK, AT_SYMLINK_NOFOLLOW);
-}
-
 static struct moments moments_of(const struct agent_volume *v)
 {
 	struct moments at = { .created = { v->created_at / NS_PER_SEC, v->created_at % NS_PER_SEC } };
@@ -84,7 +76,7 @@ static bool has_new_file(const struct work *w, const struct agent_volume *v)
 	bool found = false;
 	FTSENT *e;
 	for (size_t n = 0; !found && (e = fts_read(tree)); n++) {
-		if (is_cache(e))
+		if (e->fts_info == FTS_D && folder_is_cache(e->fts_path))
 			(void)fts_set(tree, e, FTS_SKIP); /* It fails only for an unknown instruction. */
 		found = n >= ENTRIES_MAX || work_cancelled(w) || is_new_file(e, &at);
 	}
