@@ -116,7 +116,10 @@ int release_wait(struct steps *s, json_t *admitted, struct mesh_err *err)
 			strs_add(&ids, js(state, "ID"));
 	}
 	rc = progress_stack(s->c, &watch, s->r->quiet, err);
-	if (rc || progress_interrupted())
+	if (rc)
 		return rc;
+	if (progress_interrupted())
+		return mesh_fail(err, MESH_E_RUNTIME, "the wait was interrupted, and release %lld goes on",
+		                 (long long)watch.release);
 	return stack_await_running(s->c, watch.stack, watch.release, s->r->wait_timeout_ms, err);
 }
