@@ -161,7 +161,7 @@ static void avoid_absent(struct folder_search *x, const char *path, const struct
 		strs_add_all(&x->avoid, &lacking);
 }
 
-/* Replicas spread over a folder that several nodes have, such as one of code. Returns false if fewer have it. */
+/* Replicas spread over a folder with files, such as code. Returns false unless several nodes have it. */
 static bool add_each_copy(struct folder_search *x, const struct md_volume_use *use, const struct md_task *t)
 {
 	CLEAN_VEC struct VEC(const struct md_node *) nodes = { 0 };
@@ -197,7 +197,7 @@ static void search_folder(struct folder_search *x, const struct volume_claim *c,
 	if (!find_best(x, v, c->task, &best))
 		return;
 
-	if (use->together && !(best && best->moved_from) && add_each_copy(x, use, c->task))
+	if (use->together && best && !best->moved_from && add_each_copy(x, use, c->task))
 		return;
 
 	const struct md_node *node = node_of_nested(x->tx, v, c->task);

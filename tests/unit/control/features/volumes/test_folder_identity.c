@@ -189,16 +189,19 @@ static void replicas_are_bound_only_by_a_folder_that_was_written(void **)
 
 static void replicas_share_a_new_folder_and_spread_over_checkouts(void **)
 {
-	for (int checkouts = 0; checkouts <= 1; checkouts++) {
+	enum { ABSENT, EMPTY, CODE };
+	for (int each = ABSENT; each <= CODE; each++) {
 		struct world w;
-		struct wire_path look = { .path = (char *)"/p/data", .has_files = checkouts, .absent = !checkouts };
+		struct wire_path look = { .path = (char *)"/p/data",
+			                  .has_files = each == CODE,
+			                  .absent = each == ABSENT };
 		cluster(&w);
 		world_add_service(&w, "db", 3, saved);
 		for (char name[] = "n0"; name[1] < '3'; name[1]++)
 			say(&w, name, &(struct wire_volumes){ .paths = { &look, 1 } });
 
 		assert_running(&w, "db", NULL, 3);
-		assert_int_equal(on_node(&w, where(&w, "db")), checkouts ? 1 : 3);
+		assert_int_equal(on_node(&w, where(&w, "db")), each == CODE ? 1 : 3);
 		world_close(&w);
 	}
 }
