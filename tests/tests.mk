@@ -39,7 +39,7 @@ include tests/support/variants.mk tests/sanitized.mk tests/fuzz/fuzz.mk
 # CHECK has options and rings for tests/run.py. That builds the tests in C while the live rings wait.
 RUN_TESTS := /usr/bin/python3 tests/run.py --build $(B)
 .PHONY: quick live-programs c-programs c-programs-rest
-live-programs: all images $(TOOLS) $(B)/bench/loadgen $(N)/meshd $(B)/before/meshd $(B)/after/meshd $(WITHOUT) $(ESCAPE)
+live-programs: all images $(TOOLS) $(B)/bench/loadgen $(N)/meshd $(B)/before/meshd $(B)/last/meshd $(B)/after/meshd $(WITHOUT) $(ESCAPE)
 SIMULATORS := $(filter $(B)/tests/sim/%,$(TESTS))
 c-programs: $(SIMULATORS) $(call sanitized,$(filter-out $(SIMULATORS),$(TESTS))) $(F)/sample
 c-programs-rest: $(call sanitized,$(SIMULATORS)) $(S)/meshd

@@ -33,13 +33,14 @@ $(WITHOUT): $(B)/without-%/meshd: control/features/table.c $(B)/meshd
 	  $(call obj,$(filter-out $< control/features/$*/%,$(MESHD_SRC))) $(LIBS_ALL)
 	$(Q)ln -sf ../mesh-shim $(@D)/mesh-shim
 
-# Daemons of other levels (control/manager/store/level.c): one that is refused as too old, and one of the next level.
+# Daemons of other levels (control/manager/store/level.c): one that is refused as too old, one of the last release's level, and one of the next.
 $(patsubst %,$(B)/before/level-%.o,22 23 25): $(B)/before/level-%.o: control/manager/store/level.c
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(ALL_CFLAGS) -DSTORE_LEVEL=$* -c -o $@ $<
 $(B)/before/meshd: $(B)/before/level-22.o
+$(B)/last/meshd: $(B)/before/level-23.o
 $(B)/after/meshd: $(B)/before/level-25.o
-$(B)/before/meshd $(B)/after/meshd: $(call obj,control/meshd/main.c) $(LIBS) | $(B)/mesh-shim
+$(B)/before/meshd $(B)/last/meshd $(B)/after/meshd: $(call obj,control/meshd/main.c) $(LIBS) | $(B)/mesh-shim
 	@echo "  LINK  $@"; mkdir -p $(@D)
 	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
 	$(Q)ln -sf ../mesh-shim $(@D)/mesh-shim
@@ -64,6 +65,6 @@ $(B)/escape/mesh-registry: $(call obj,$(REGISTRY_SRC))
 	@echo "  LINK  $@"
 	$(Q)$(ESCAPE_LINK) $(ALL_LDFLAGS) $(LIBS) $(call libs_of,$(PKGS_REGISTRY)) -lm
 
-$(N)/meshd $(B)/before/meshd $(B)/after/meshd: private ALL_LDFLAGS += $(FAST_LINK)
+$(N)/meshd $(B)/before/meshd $(B)/last/meshd $(B)/after/meshd: private ALL_LDFLAGS += $(FAST_LINK)
 
 -include $(shell find $(N)/obj $(B)/before -name '*.d' 2>/dev/null)

@@ -7,15 +7,16 @@ import re
 import signal
 import threading
 import time
+from collections.abc import Callable
 
 import pytest
 
-from meshlab import BUILD, IMAGE, MESHCTL, MESHD, ROOT, SLOW, wait_for
+from meshlab import BUILD, IMAGE, MESHCTL, MESHD, ROOT, SLOW, Lab, wait_for
 
 pytestmark = pytest.mark.any_plane
 
-# Only their levels differ from that of the ordinary daemon: the one before 0.5.0's, and the next one.
-BEFORE, AFTER = (os.path.join(BUILD, name, "meshd") for name in ("before", "after"))
+# Only their levels differ from that of the ordinary daemon: the one before 0.5.0's, that one, and the next one.
+BEFORE, LAST, AFTER = (os.path.join(BUILD, name, "meshd") for name in ("before", "last", "after"))
 with open(os.path.join(ROOT, "control/manager/store/level.c")) as f:
     LEVEL = int(re.findall("define STORE_LEVEL ([0-9]+)", f.read())[0])
 NOW, NEXT = (f"meshd state {level}\n" for level in (LEVEL, LEVEL + 1))
@@ -340,6 +341,23 @@ def test_managers_are_upgraded_one_by_one(fresh_lab):
     out = load.stop()
     assert out["ok"] > 50 and not out["failed"], out["failed"][:5]
     assert {t["ID"] for t in l.running("web")} == before, "no task was replaced"
+
+
+def test_what_a_level_adds_is_refused_until_all_managers_know_it(fresh_lab: Callable[..., Lab]) -> None:
+    l = fresh_lab(nodes=1, init=False)
+
+    def restart(meshd: str) -> None:
+        l.verb("stop", 1)
+        l.env["MESHD"] = meshd
+        l.verb("start", 1)
+
+    restart(LAST)
+    l.meshctl(1, "swarm", "init", "--advertise-addr", l.addr(1))
+    l.meshctl(1, "service", "create", "-d", "--no-resolve-image", "--name", "db", "--label", "com.docker.stack.namespace=shop", "--mount", "src=rows,dst=/data", IMAGE)
+    wait_for(lambda: "not all managers run yet" in l.meshctl(1, "volume", "use", "db:/data", rc=1).stderr, 30, "the answer to be refused")
+
+    restart(MESHD)
+    wait_for(lambda: l.meshctl(1, "volume", "use", "db:/data", rc=None).returncode == 0, 30, "the answer to be kept")
 
 
 def test_a_node_before_the_last_release_is_refused(fresh_lab):

@@ -16,6 +16,7 @@ from meshlab import BUILD, IMAGE, MESHD, Lab, wait_for  # noqa: E402
 
 STATE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../state")
 FOLDER = "/var/tmp/mesh-kept-folder"  # It exists only while an archive is made.
+UNWRITTEN = "/usr/share/common-licenses"
 KEPT = {"networks": ("Name", "Id", "IPAM", "Labels", "Options", "ConfigFrom"), "services": ("ID", "Spec", "PreviousSpec"), "secrets": ("ID", "Spec"),
         "configs": ("ID", "Spec")}
 
@@ -88,6 +89,14 @@ def identities(lab: Lab) -> dict[str, object]:
     return {"Restore": lab.get(1, "/_mesh/backup/restore"), "Action": answer["Action"], "Path": answer["Path"]}
 
 
+def mounts(lab: Lab) -> dict[str, object]:
+    """Returns the slots of anonymous volumes, the paths that no task has written, and what a deploy with another volume gets."""
+    volumes = lab.get(1, "/_mesh/volumes")["Volumes"]
+    answer, = lab.raw(1, "POST", "/_mesh/folders", {"Others": [{"Service": "answered", "Target": "/data", "Source": "other"}]})[1]["Mounts"]
+    return {"WrittenBy": [v["WrittenBy"] for v in volumes if "WrittenBy" in v], "Unsaved": [v["Path"] for v in volumes if v.get("Unsaved")],
+            "Answer": {key: answer.get(key) for key in ("Action", "Path", "Refusal")}}
+
+
 def same(want, have):
     """Fields may have come, none may be gone."""
     if isinstance(want, dict):
@@ -137,6 +146,8 @@ def test_a_state_of_each_level_opens(fresh_lab):
             have["notify"] = webhooks(lab)
         if "identities" in want:
             have["identities"] = identities(lab)
+        if "mounts" in want:
+            have["mounts"] = mounts(lab)
         if "kept address" in want:
             have["kept address"] = kept_address(lab)
         for kind, objects in want.items():
@@ -281,6 +292,16 @@ def make(level):
             more["kept address"] = lab.tasks("second")[0]["NetworksAttachments"][0]["Addresses"][0]
             ctl("service", "rm", "second")
             wait_for(lambda: not [t for t in lab.tasks() if t.get("Slot") == 2], 30, "the task of second to be gone")
+        if level >= 24:
+            lab.create("--name", "answered", "--mount", "source=chosen,target=/data", "--mount", "target=/declared", IMAGE,
+                       "sh", "-c", "echo kept | tee /data/file /declared/file; exec echo-server")
+            lab.create("--name", "reader", "--mount", f"type=bind,source={UNWRITTEN},target=/texts", IMAGE)
+            wait_for(lambda: ctl("volume", "ls").stdout.count("answered") == 2, 30, "both volumes to be listed")
+            ctl("volume", "use", "answered:/data")
+            ctl("service", "scale", "answered=0")
+            ctl("service", "rm", "reader")
+            wait_for(lambda: not lab.get(1, "/containers/json") and UNWRITTEN in ctl("volume", "ls").stdout, 30, "the tasks to be gone")
+            more["mounts"] = mounts(lab)
         with open(f"{STATE}/level-{level}.json", "w") as f:
             json.dump({**kept(lab), **more}, f, indent=1, sort_keys=True)
             f.write("\n")

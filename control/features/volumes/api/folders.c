@@ -69,8 +69,6 @@ static int keep_answer(struct req *r, struct store_tx *tx, struct mesh_err *err)
 
 	if (!service || !target || (!keeps && !streq(word, "follow")))
 		return mesh_fail(err, MESH_E_INVALID, "expected service, target, and the answer keep or follow");
-	if (store_level(r->store) < STORE_LEVEL_DATA)
-		return mesh_fail(err, MESH_E_CONFLICT, "the answer cannot be stored until all managers are upgraded");
 	return history_answer(tx, service, target, keeps ? MD_ANSWER_KEEP : MD_ANSWER_FOLLOW, err);
 }
 
