@@ -363,16 +363,30 @@ static void a_task_that_fails_at_once_may_have_written(void **)
 	world_close(&w);
 }
 
-static void replicas_that_have_written_fail_over(void **)
+static void data_spread(struct md_service_spec *s)
 {
-	struct world w;
-	db_on_n1(&w, 2, data);
-	lists(&w, true);
-	assert_false(folder(&w)->unwritten);
-	node_is(&w, "n1", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
-	assert_running(&w, "db", "bb:1", 2);
-	assert_string_not_equal(where(&w, "db"), "n1");
-	world_close(&w);
+	data(s);
+	smap_set(&s->labels, "mesh.strategy", "spread");
+}
+
+static void replicas_wait_only_for_the_one_path_that_they_have_written(void **)
+{
+	const struct {
+		void (*set)(struct md_service_spec *);
+		bool written, fail_over;
+	} cases[] = { { data, true, false }, { data, false, true }, { data_spread, true, true } };
+
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+		struct world w;
+		db_on_n1(&w, 2, cases[i].set);
+		lists(&w, cases[i].written);
+		assert_int_equal(folder(&w)->unwritten, !cases[i].written);
+
+		node_is(&w, "n1", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+		assert_running(&w, "db", "bb:1", cases[i].fail_over ? 2 : 0);
+		assert_string_not_equal(where(&w, "db"), "n1");
+		world_close(&w);
+	}
 }
 
 static void only_a_written_folder_changes_the_order_of_an_update(void **)
@@ -678,7 +692,7 @@ int main(void)
 		cmocka_unit_test(a_path_binds_once_a_task_has_written_it),
 		cmocka_unit_test(a_drain_asks_the_node_for_the_last_writes),
 		cmocka_unit_test(a_task_that_fails_at_once_may_have_written),
-		cmocka_unit_test(replicas_that_have_written_fail_over),
+		cmocka_unit_test(replicas_wait_only_for_the_one_path_that_they_have_written),
 		cmocka_unit_test(only_a_written_folder_changes_the_order_of_an_update),
 		cmocka_unit_test(mounts_of_the_system_keep_no_data),
 		cmocka_unit_test(a_folder_is_saved_when_its_label_goes),

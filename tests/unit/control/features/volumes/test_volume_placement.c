@@ -48,7 +48,6 @@ static void rows_on_n2(struct md_service_spec *s)
 static void rows_spread(struct md_service_spec *s)
 {
 	rows_start_first(s);
-	s->task.placement = sch_new(&md_placement_schema);
 	s->task.placement->max_replicas = 2;
 }
 
