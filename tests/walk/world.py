@@ -116,10 +116,12 @@ class World:
             (checkout / "new.yml").rename(checkout / "stack.yml")
 
     def write_checkouts(self, project: Project) -> None:
-        """Every machine has the code and the empty file, as after `git pull` on each."""
+        """Every machine has the code and the empty file, as after `git pull` on each. The owner has made the absolute path on each."""
         stack = project.stack
         for computer in self.site.desk, *self.site.nodes:
             checkout = computer.folder / project.directory[1:]
+            if stack.has("absolute paths"):
+                (computer.folder / "srv/disks" / stack.name).mkdir(parents=True, exist_ok=True)
             if stack.has("code beside data"):
                 (checkout / "src").mkdir(parents=True, exist_ok=True)
                 (checkout / "src/new").write_text(f"code/{project.edits.releases.get('app', 1)}")
