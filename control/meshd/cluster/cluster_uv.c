@@ -312,13 +312,22 @@ static void on_join_undone(void *arg)
 	step_end(s, rc, NULL, &err);
 }
 
-static void on_join_session_closed(void *arg)
+static void on_join_parts_stopped(void *arg)
 {
 	struct step *s = arg;
+	s->m->leaving = false;
 	if (s->m->manager)
 		manager_close(TAKE(s->m->manager), on_join_undone, s);
 	else
 		on_join_undone(s);
+}
+
+/* The leader may have given the node work already, such as a standby. That needs the identity which is about to go. */
+static void on_join_session_closed(void *arg)
+{
+	struct step *s = arg;
+	s->m->leaving = true;
+	port_stop(s->m, on_join_parts_stopped, s);
 }
 
 static void on_join_timeout(uv_timer_t *t)
