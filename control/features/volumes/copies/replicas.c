@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/copies/replicas.h"
 
+#include "base/os/clock.h"
+#include "base/spec/folders.h"
 #include "control/manager/scheduler/scheduler.h"
 #include "control/model/labels/pod.h"
 #include "control/model/nodes/replace.h"
@@ -39,6 +41,49 @@ static bool ran_last_on(const struct store *s, const struct md_service *svc, con
 	return false;
 }
 
+/* Has the service named volumes, and the node none of them? A failover or a move leaves a folder there. */
+static bool volumes_are_elsewhere(const struct store *s, const struct md_service *svc, const char *node)
+{
+	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
+	md_volume_uses(svc, 1, &uses);
+
+	bool has_volumes = false;
+	LIST_EACH(&uses.use, const struct md_volume_use, use) {
+		if (!use->together)
+			continue;
+
+		const struct md_volume_copy *c = md_volume_copy_on(store_by_name(s, STORE_VOLUME, use->name), node);
+		if (c && c->role == COPY_CURRENT)
+			return false;
+		has_volumes = true;
+	}
+	return has_volumes;
+}
+
+static bool was_scaled_from_zero(const struct md_service *svc)
+{
+	const struct md_service_spec *before = svc->previous_spec;
+	return before && md_service_mode_of(before) == MD_MODE_REPLICATED && !md_service_replicas(before);
+}
+
+/* Scaling down deletes the tasks that have run on the copies, and binds the service to that of the last one, if any. */
+static bool was_left_by_scaling(const struct store *s, const struct md_service *svc, const struct md_volume *v,
+                                const struct md_volume_copy *c, const struct md_volume_copy *bound)
+{
+	if (!bound && !was_scaled_from_zero(svc))
+		return false;
+	/* A generation is a time in milliseconds. No replica has made a copy that is newer than the binding. */
+	if (bound && c->created_at / NS_PER_MS > (int64_t)bound->generation)
+		return false;
+	if (md_volume_copy_in_use(c) || !md_volume_copy_is_written(v, c))
+		return false;
+
+	const struct md_node *n = store_get(s, STORE_NODE, c->node.s);
+	if (!n || !sched_node_matches(&svc->spec.task, n))
+		return false;
+	return !folder_is_name(v->name) || !volumes_are_elsewhere(s, svc, c->node.s);
+}
+
 static bool is_of_service(const struct store *s, const struct md_service *svc, const struct md_volume *v,
                           const struct md_volume_copy *c)
 {
@@ -46,7 +91,7 @@ static bool is_of_service(const struct store *s, const struct md_service *svc, c
 		return false;
 
 	const struct md_volume_copy *bound = md_volume_copy_of(v, svc->spec.name);
-	if (c == bound)
+	if (c == bound || was_left_by_scaling(s, svc, v, c, bound))
 		return true;
 
 	/* A service that sleeps has no task that could show which copies it has made. */

@@ -367,7 +367,9 @@ static void a_second_replica_joins_the_first(void **)
 	cluster(&w);
 	db_on_n0(&w, rows);
 	report(&w, "n0", "rows", MB, 1);
-	report(&w, "n1", "rows", MB, 2);
+	world_run_for(&w, 60 * NS_PER_SEC);
+	struct wire_volume stray = { .name = (char *)"rows", .size = MB, .written_at = 2, .created_at = w.now };
+	volumes_report(w.b, world_node(&w, "n1")->meta.id, &(struct wire_volumes){ .volumes = { &stray, 1 } });
 	scale(&w, "db", 3);
 	assert_all_on(&w, "db", 3, "n0");
 
@@ -441,6 +443,40 @@ static void replicas_on_several_nodes_keep_them(void **)
 
 		node_is(&w, "n1", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
 		assert_running(&w, "db", NULL, 2);
+		world_close(&w);
+	}
+}
+
+static void keep_previous_spec(struct md_service *s)
+{
+	sch_free(&md_service_spec_schema, s->previous_spec);
+	s->previous_spec = sch_dup(&md_service_spec_schema, &s->spec);
+}
+
+/* As an update through the API does, this keeps the previous spec. */
+static void scale_db_up(struct world *w)
+{
+	WORLD_EDIT(w, STORE_SERVICE, world_service(w, "db")->meta.id, struct md_service, s, keep_previous_spec(s));
+	scale(w, "db", 2);
+}
+
+static void replicas_return_to_their_nodes_after_scaling(void **)
+{
+	for (uint64_t least = 0; least <= 1; least++) {
+		struct world w;
+		db_on_two_nodes(&w, MB, MB);
+		scale(&w, "db", least);
+		world_update(&w, "db", image2);
+		world_run_for(&w, 60 * NS_PER_SEC);
+		scale_db_up(&w);
+		assert_running(&w, "db", "bb:2", 2);
+		assert_int_equal(on_node(&w, "n0"), 1);
+		assert_int_equal(on_node(&w, "n1"), 1);
+
+		scale(&w, "db", 0);
+		assert_int_equal(choose(&w, "rows", "n1"), 0);
+		scale_db_up(&w);
+		assert_all_on(&w, "db", 2, "n1");
 		world_close(&w);
 	}
 }
@@ -808,6 +844,7 @@ int main(void)
 		cmocka_unit_test(replicas_leave_an_empty_volume_together),
 		cmocka_unit_test(a_spec_may_spread_its_replicas),
 		cmocka_unit_test(replicas_on_several_nodes_keep_them),
+		cmocka_unit_test(replicas_return_to_their_nodes_after_scaling),
 		cmocka_unit_test(replicas_with_two_volumes_on_two_nodes_keep_them),
 		cmocka_unit_test(replicas_spread_with_the_members_of_their_pod),
 		cmocka_unit_test(pods_gather_on_the_volume_of_a_later_service),
