@@ -42,9 +42,11 @@ static void tell_own_writes(const json_t *list)
 		EACH(copy, jo(v, "Copies"))
 			if (jb(copy, "Diverged") || (jb(copy, "OwnWrites") && streq(js(copy, "State"), "old")))
 				fprintf(stderr,
-				        "%s stays on %s: it may have writes that no other copy has. To remove it: "
-				        "meshctl volume rm --node %s %s\n",
-				        js(v, "Name"), js(copy, "Hostname"), volume_copy_node(copy), js(v, "Name"));
+				        "%s stays on %s: it may have writes that no other copy has. To save it and "
+				        "remove it: "
+				        "meshctl volume backup --node %s %s FILE && meshctl volume rm --node %s %s\n",
+				        js(v, "Name"), js(copy, "Hostname"), volume_copy_node(copy), js(v, "Name"),
+				        volume_copy_node(copy), js(v, "Name"));
 }
 
 int volume_prune_old(struct cli *c, struct mesh_err *err)

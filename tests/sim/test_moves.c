@@ -135,6 +135,7 @@ static void requests_that_cannot_work_are_refused(void **)
 	make_copy(&x, &x.nodes[2], 0, FOREIGN);
 	run_s(&x, 1);
 	assert_refused(&x, "data", 2, "node n2 has a volume data with other data");
+	assert_refused(&x, "data", 2, "meshctl volume backup --node n2 data FILE && meshctl volume rm --node n2 data");
 	EDIT_NODE(&x, 3, n->description.disk_free = 900000000);
 	assert_refused(&x, "data", 3, "it needs 1000 MB, and the disk of node n3 has room for 900 MB");
 	EDIT_NODE(&x, 3, n->spec.availability = MD_AVAIL_DRAIN);

@@ -238,11 +238,10 @@ void agent_volume_create(struct agent *a, const struct agent_volume *spec, agent
 	if (!rc && !volume_read(a->volumes_dir, v.name, &old)) {
 		/* As with docker, creating a volume again succeeds, but not with other options. */
 		if (spec->options.n && !volume_options_same(&spec->options, &old.options))
-			rc = mesh_fail(
-				&err, MESH_E_CONFLICT,
-				"create %s: the volume exists with other driver options: remove it first (docker "
-				"volume rm %s), or take another name",
-				v.name, v.name);
+			rc = mesh_fail(&err, MESH_E_CONFLICT,
+			               "create %s: the volume exists with other driver options: take another name, or "
+			               "remove it first, which deletes its files on this node",
+			               v.name);
 		cb(arg, rc, rc ? NULL : &old, &err);
 		sch_clear(&agent_volume_schema, &old);
 	} else if (rc) {
@@ -336,12 +335,18 @@ static int renew(struct agent *a, struct agent_volume *v, const struct str_map *
 	enum volume_kind kind = volume_kind_of(&v->options);
 	bool hides = kind == VOLUME_PLAIN && (volume_remote(a, v->mountpoint) || !volume_empty(v->mountpoint)),
 	     loses = volume_is_tmpfs(&v->options) && user_of(a, v->name, true) && volume_mounted(v->mountpoint);
-	if (hides || loses)
+	if (hides)
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "volume %s exists on this node with other driver options, and has data of its own. "
+		                 "Give the new one another name, or save and remove this one: "
+		                 "meshctl volume backup --node NODE %s FILE && meshctl volume rm --node NODE %s",
+		                 v->name, v->name, v->name);
+	if (loses)
 		return mesh_fail(
 			err, MESH_E_CONFLICT,
-			"volume %s exists on this node with other driver options, and %s: remove it there first "
-			"(docker volume rm %s), or give the new one another name",
-			v->name, hides ? "has data of its own" : "a running task has data in it", v->name);
+			"volume %s exists on this node with other driver options, and a running task has data in it. "
+			"Give the new one another name, or stop that task",
+			v->name);
 	int rc = kind == VOLUME_MOUNTED ? unmount(a, v->mountpoint, err) : 0;
 	if (rc)
 		return rc;

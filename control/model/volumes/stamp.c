@@ -136,8 +136,9 @@ int md_copy_usable(const char *name, const struct wire_volume *found, const stru
 	return mesh_fail(
 		err, MESH_E_CONFLICT,
 		"volume %s on this node is %s, and another node has the one in use. To go on with this one: meshctl "
-		"volume use %s NODE. To delete it: meshctl volume rm %s",
-		name, s->role == COPY_STANDBY ? "a standby" : "an old copy", name, name);
+		"volume use %s NODE. To save it and delete it: "
+		"meshctl volume backup --node NODE %s FILE && meshctl volume rm --node NODE %s",
+		name, s->role == COPY_STANDBY ? "a standby" : "an old copy", name, name, name);
 }
 
 int md_copy_replaceable(const struct wire_volume *found, int64_t id, const struct md_stamp *stamp,
@@ -161,10 +162,10 @@ int md_copy_replaceable(const struct wire_volume *found, int64_t id, const struc
 			found->name);
 	if (earlier)
 		return 0;
-	return mesh_fail(
-		err, MESH_E_CONFLICT,
-		"the node has a volume %s with other data: remove that volume there first (docker volume rm %s)",
-		found->name, found->name);
+	return mesh_fail(err, MESH_E_CONFLICT,
+	                 "the node has a volume %s with other data. Save it and remove it first: "
+	                 "meshctl volume backup --node NODE %s FILE && meshctl volume rm --node NODE %s",
+	                 found->name, found->name, found->name);
 }
 
 int md_copy_prunable(const struct wire_volume *found, const struct md_stamp *expected, struct mesh_err *err)

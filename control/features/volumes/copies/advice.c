@@ -265,8 +265,10 @@ static struct volume_wait why_taken(const struct store_tx *tx, const char *volum
 	LIST_EACH(&v->copies, const struct md_volume_copy, c)
 		if (c->role != COPY_CURRENT && claim_node(tx, c->node.s)) {
 			const char *host = claim_hostname(tx, v, c->node.s);
-			buf_printf(advice, ", or delete the old copy on %s: meshctl volume rm --node %s %s", host, host,
-			           md_volume_title(v));
+			buf_printf(advice,
+			           ", or save and delete the old copy on %s: "
+			           "meshctl volume backup --node %s %s FILE && meshctl volume rm --node %s %s",
+			           host, host, md_volume_title(v), host, md_volume_title(v));
 			break;
 		}
 	return w;

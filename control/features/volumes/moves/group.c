@@ -395,9 +395,12 @@ static int check_target_copy(const struct md_volume *v, const char *from, const 
 	if (v->path)
 		return mesh_fail(err, MESH_E_CONFLICT, "node %s has other files in %s: move them away there first",
 		                 to->description.hostname, v->path);
+
+	const char *host = to->description.hostname;
 	return mesh_fail(err, MESH_E_CONFLICT,
-	                 "node %s has a volume %s with other data: remove it there first (docker volume rm %s)",
-	                 to->description.hostname, v->name, v->name);
+	                 "node %s has a volume %s with other data. Save it and remove it first: "
+	                 "meshctl volume backup --node %s %s FILE && meshctl volume rm --node %s %s",
+	                 host, v->name, host, v->name, host, v->name);
 }
 
 int move_group_fits(const struct move_group *g, const struct store_tx *tx, const struct md_node *to,

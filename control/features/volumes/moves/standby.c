@@ -185,12 +185,19 @@ static int check_other_copies(const struct store_tx *tx, const struct standby_se
 		if (!c)
 			continue;
 
-		bool replaceable = !c->missing && copy_role_follows(c->role);
-		if (!replaceable || c->created_at != md_volume_current(v)->created_at)
-			return mesh_fail(err, MESH_E_CONFLICT,
-			                 "node %s has another copy of %s, which is kept until you remove it: meshctl "
-			                 "volume rm --node %s %s",
-			                 md_node_name(n), v->name, md_node_name(n), v->name);
+		const char *host = md_node_name(n);
+		if (c->missing)
+			return mesh_fail(
+				err, MESH_E_CONFLICT,
+				"node %s has another copy of %s, which is missing from its disk. Mount the disk, "
+				"or give up its data: meshctl volume rm --node %s %s",
+				host, v->name, host, v->name);
+		if (!copy_role_follows(c->role) || c->created_at != md_volume_current(v)->created_at)
+			return mesh_fail(
+				err, MESH_E_CONFLICT,
+				"node %s has another copy of %s, which is kept until you save it and remove it: "
+				"meshctl volume backup --node %s %s FILE && meshctl volume rm --node %s %s",
+				host, v->name, host, v->name, host, v->name);
 	}
 	return 0;
 }
