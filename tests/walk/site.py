@@ -64,6 +64,14 @@ class Site:
         computer.power_on()
         computer.start_daemon()
 
+    def keep_apart(self, computer: Computer) -> None:
+        """Until its power goes, the computer reaches everything but the nodes. Its BPF programs send past the output hook."""
+        nodes = ", ".join(node.address for node in self.nodes)
+        computer.nft(f"""table netdev apart {{
+            chain in {{ type filter hook ingress device eth0 priority 0; ip saddr {{ {nodes} }} drop; }}
+            chain out {{ type filter hook egress device eth0 priority 0; ip daddr {{ {nodes} }} drop; }}
+        }}""")
+
     def is_healthy(self, node: Computer, port: int) -> bool:
         """Asks as a load balancer does."""
         return bool(nshttp.get(self.outside.netns, f"http://{node.address}:{HEALTH_PORT}/health" + f"/{port}" * bool(port), 2).stdout.endswith("ok\n"))

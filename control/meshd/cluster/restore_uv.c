@@ -220,6 +220,11 @@ static void on_probed(void *arg, const char *found)
 	int rc = 0;
 	if (r->closed || r->m->stopping)
 		rc = mesh_fail(&err, MESH_E_CLOSED, "the client went away");
+	else if (found && r->drill)
+		rc = mesh_fail(&err, MESH_E_CONFLICT,
+		               "manager %s of the original cluster answers: the machine of a drill must not reach "
+		               "the original's nodes. Use another network, or block their addresses on this machine",
+		               found);
 	else if (found)
 		rc = mesh_fail(
 			&err, MESH_E_CONFLICT,

@@ -212,3 +212,14 @@ def test_why_advises_the_backup_of_a_lost_volume(fresh_lab: Callable[..., Lab], 
     words = (command[0] + command[1]).replace("REPOSITORY", str(repo.folder)).replace("FILE", str(repo.env_file)).split()
     l.meshctl(1, *words[1:], stdin="y\n")
     assert inside(l, 1, "rows", "cat /data/rows") == "rows" == (data(l, 1, "rows") / "rows").read_text()
+
+
+def test_a_drill_beside_the_original_is_refused(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+    l, repo = fresh_lab(nodes=2, init=False), Restic(tmp_path)
+    form_cluster(l)
+    backup(l, "configure", *repo.flags)
+    backup(l, "run")
+
+    refusal = restore(l, repo, "--drill", rc=1)
+    assert "the machine of a drill must not reach the original's nodes" in refusal
+    assert "--force-new-cluster" not in refusal and "leave the swarm" not in refusal

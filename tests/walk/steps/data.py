@@ -120,6 +120,7 @@ def drill(w: World, _: Step) -> None:
     spare = w.spare = w.spare or w.site.new_computer("ebpf")
     w.user.note(f"power on the spare machine {spare}")
     w.site.boot(spare)
+    w.site.keep_apart(spare)
     restore_on(w, spare, "--drill")
 
     names = [row["Name"] for row in w.user.table("service", "ls", at=spare)]
