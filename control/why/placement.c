@@ -404,6 +404,15 @@ static void tell_member_waits(struct inquiry *q, const struct md_task *t)
 	finding_mend(f, "bring that node back, or switch its machine off and remove it");
 }
 
+static void tell_unstopped(struct inquiry *q, const struct md_task *t, const char *reason)
+{
+	struct finding *f = why_add(q, why_severity_by_tasks(q), FOUND_DOWN,
+	                            "%s waits for the end of the task before it", why_task_name(q, t));
+
+	finding_evidence(f, "%s", reason);
+	finding_mend(f, "bring that node back");
+}
+
 static void tell_pending(struct inquiry *q, const struct md_task *t, size_t count)
 {
 	const char *err = t->status.err;
@@ -423,6 +432,8 @@ static void tell_pending(struct inquiry *q, const struct md_task *t, size_t coun
 		why_await_boot(q, f, home);
 	} else if (t->status.cause == CAUSE_AWAITS_MEMBER) {
 		tell_member_waits(q, t);
+	} else if (t->status.cause == CAUSE_MACHINE_ANSWERS) {
+		tell_unstopped(q, t, err);
 	} else if (md_task_awaits_volume(t)) {
 		tell_volume(q, t->status.cause == CAUSE_AWAITS_MOVE ? FINDING_INFO : severity, t);
 	} else if (t->status.cause == CAUSE_AWAITS_LAN_ADDRESS) {
@@ -496,17 +507,6 @@ static const struct md_task *unstopped_before(const struct inquiry *q, const str
 	return NULL;
 }
 
-static void tell_unstopped(struct inquiry *q, const struct md_task *t, const struct md_task *old)
-{
-	const struct md_node *n = store_get(q->s, STORE_NODE, old->node.s);
-	CLEAN_FREE char *reason = md_replace_why(q->service, old, n, store_node_ref(q->s, n->meta.id, NULL));
-	struct finding *f = why_add(q, why_severity_by_tasks(q), FOUND_DOWN,
-	                            "%s waits for the end of the task before it", why_task_name(q, t));
-
-	finding_evidence(f, "%s", reason);
-	finding_mend(f, "bring that node back");
-}
-
 /* Adds a finding and returns true if something holds up the task's start. */
 static bool tell_slow(struct inquiry *q, const struct md_task *t)
 {
@@ -527,7 +527,10 @@ static bool tell_slow(struct inquiry *q, const struct md_task *t)
 	} else if (t->status.cause == CAUSE_AWAITS_MEMBER) {
 		tell_member_waits(q, t);
 	} else if (unstopped) {
-		tell_unstopped(q, t, unstopped);
+		const struct md_node *n = store_get(q->s, STORE_NODE, unstopped->node.s);
+		CLEAN_FREE char *reason =
+			md_replace_why(q->service, unstopped, n, store_node_ref(q->s, n->meta.id, NULL));
+		tell_unstopped(q, t, reason);
 	} else if (t->status.cause == CAUSE_AWAITS_PLUGIN) {
 		f = why_add(q, FINDING_WARNING, FOUND_SLOW, "%s is %s", who, t->status.err);
 		finding_mend(f, "read the plugin's log on %s", host);

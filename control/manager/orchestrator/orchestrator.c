@@ -83,6 +83,8 @@ static void on_node(struct orch *orch, const char *id, const struct md_node *old
 		orch_dirty_node(orch, id);
 		orch->retry_waiting = true;
 	}
+	if (old && n && md_node_answers(old) != md_node_answers(n))
+		orch_dirty_node(orch, id);
 	if (old && n && !node_differs(old, n))
 		return;
 	if (n) {

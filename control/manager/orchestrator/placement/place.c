@@ -8,6 +8,7 @@
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/step/view.h"
 #include "control/manager/orchestrator/tasks/apart.h"
+#include "control/manager/orchestrator/tasks/lost.h"
 #include "control/manager/orchestrator/tasks/members.h"
 #include "control/manager/orchestrator/tasks/pods.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
@@ -193,9 +194,21 @@ static bool waits_in_drill(struct orch *orch, const struct md_task *t)
 	return true;
 }
 
+static void wait_for_namesake(struct orch *orch, const struct md_service *svc, const struct md_task *t,
+                              const struct md_task *old)
+{
+	const struct md_node *n = store_get(orch->s, STORE_NODE, old->node.s);
+	CLEAN_FREE char *why = NULL;
+	if (n && md_node_answers(n))
+		why = md_replace_why(svc, old, n, store_node_ref(orch->s, n->meta.id, NULL));
+	place_wait(orch, t, MD_TASK_PENDING, LOST_AWAITS_NAMESAKE, why ? CAUSE_MACHINE_ANSWERS : CAUSE_NONE, why);
+}
+
 /* Places v[0..n), tasks of one spec. */
 static void place_group(struct orch *orch, const struct pick *v, size_t n)
 {
+	const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, v[0].t->service.s);
+	const struct md_task *namesake = is_global(v[0].t) ? NULL : lost_namesake(orch, svc);
 	struct sched_batch *batch = NULL;
 	bool full = false;
 	enum cause cause = CAUSE_OTHER;
@@ -208,6 +221,10 @@ static void place_group(struct orch *orch, const struct pick *v, size_t n)
 		const struct md_task *t = store_tx_get(orch->tx, STORE_TASK, id);
 		if (waits_in_drill(orch, t))
 			continue;
+		if (namesake) {
+			wait_for_namesake(orch, svc, t, namesake);
+			continue;
+		}
 		if (ID_EMPTY(t->node) && waits_for_member(orch, t))
 			continue;
 		if (placed_by_feature(orch, t) || (ID_EMPTY(t->node) && home_place(orch, t))) {

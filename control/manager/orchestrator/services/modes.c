@@ -21,6 +21,7 @@
 struct rank {
 	struct slot *s;
 	bool home; /* its task has the service's data */
+	bool held; /* its task must not run twice, and would run on if it were removed */
 	enum serving serving;
 	enum md_busy busy;
 	uint32_t on_node; /* number of better tasks of the service on its node */
@@ -37,6 +38,8 @@ static int by_worth(const void *x, const void *y)
 	const struct rank *a = x, *b = y;
 	if (a->home != b->home)
 		return a->home ? -1 : 1;
+	if (a->held != b->held)
+		return a->held ? -1 : 1;
 	/* A stall may be a long request, whose client still waits. */
 	bool both_serve = a->serving >= SERVING_STALLED && b->serving >= SERVING_STALLED;
 	if (a->serving != b->serving && !(both_serve && a->busy != b->busy))
@@ -92,8 +95,8 @@ static bool remove_slots(struct reconcile *rec, const struct rank *r, size_t n)
 }
 
 /*
- * Keeps the slot with the service's data first, then those that serve best, then those at work, then those on nodes with
- * few tasks of the service, then the oldest.
+ * Keeps the slot with the service's data first, then those whose tasks cannot be stopped, then those that serve best,
+ * then those at work, then those on nodes with few tasks of the service, then the oldest.
  */
 static void scale_down(struct reconcile *rec, struct rank *r, size_t n, size_t keep)
 {
@@ -105,6 +108,8 @@ static void scale_down(struct reconcile *rec, struct rank *r, size_t n, size_t k
 		const struct view *v = face(r[i].s);
 		r[i].serving = v && task_availability(rec->orch->s, v->t).present ? task_serving(v->t) : SERVING_NOT;
 		r[i].home = v && task_is(rec->orch, rec->svc, v->t, TASK_HAS_DATA);
+		r[i].held =
+			v && v->held && md_node_answers(store_get(rec->orch->s, STORE_NODE, v->t->node.s) ?: v->node);
 		r[i].since = v ? v->t->meta.created_at : INT64_MAX;
 		r[i].busy = r[i].serving ? busy_of(rec, v->t) : MD_BUSY_IDLE;
 		up += r[i].serving > SERVING_EJECTED;

@@ -5,6 +5,7 @@
 #include "control/manager/orchestrator/services/slots.h"
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
+#include "control/manager/orchestrator/tasks/lost.h"
 #include "control/manager/orchestrator/tasks/members.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/manager/orchestrator/updates/updater.h"
@@ -27,6 +28,9 @@ static void remove_all(struct reconcile *rec, const char *id)
 			continue;
 		}
 		left++;
+		/* A new service of the same name may wait for this task (lost_namesake). */
+		if (md_node_absent(v->node) || orch_absence(rec->orch, t->node.s)->missed)
+			rec->orch->retry_waiting = true;
 		view_force(rec, v, MD_STOP_REMOVED, MD_TASK_REMOVE);
 	}
 	if (!left && rec->svc) {

@@ -129,9 +129,29 @@ static bool may_have_started(struct orch *orch, const struct md_task *t)
 	       t->meta.created_at <= absence_of(orch, t->node.s, orch->now)->since;
 }
 
+/* Did the task run once when its node fell silent? It stays then, so that the service can be scaled back to it. */
+static bool was_single(struct orch *orch, const struct md_service *svc, const struct md_task *t)
+{
+	if (md_service_mode_of(&svc->spec) != MD_MODE_REPLICATED)
+		return false;
+
+	int64_t since = absence_of(orch, t->node.s, orch->now)->since;
+	struct store_list all = store_tasks_of_service(orch->s, svc->meta.id);
+	for (size_t i = 0; i < all.n; i++) {
+		const struct md_task *other = all.v[i];
+		if (other->slot != t->slot && other->meta.created_at <= MAX(since, t->meta.created_at))
+			return false;
+	}
+
+	struct md_service single = *svc;
+	single.spec.mode.replicated = &(struct md_replicated){ .replicas = { .set = true, .v = 1 } };
+	return md_runs_once(&single);
+}
+
 static bool runs_once(struct orch *orch, const struct md_service *svc, const struct md_task *t)
 {
-	return svc && may_have_started(orch, t) && (md_runs_once(svc) || task_is(orch, svc, t, TASK_BOUND));
+	return svc && may_have_started(orch, t) &&
+	       (md_runs_once(svc) || task_is(orch, svc, t, TASK_BOUND) || was_single(orch, svc, t));
 }
 
 /* The tasks of a pod stay together. */
@@ -224,6 +244,73 @@ bool lost_holds(struct reconcile *rec, const struct slot *s)
 bool lost_awaited(const struct view *v)
 {
 	return v && v->node && md_node_absent(v->node) && !v->lost;
+}
+
+/* ---- tasks of removed services ---- */
+
+/* Is the daemon out of reach, while its machine answers or has yet to be probed? */
+static bool runs_unheard(const struct md_node *n, const struct md_absence *is)
+{
+	if (is->left || n->description.leaving || md_node_available(n) == MD_AVAIL_DRAIN)
+		return false;
+	return md_node_absent(n) ? is->answers || is->unprobed : is->missed;
+}
+
+static bool is_namesake(const struct md_service *svc, const struct md_task *t)
+{
+	return t->status.state >= MD_TASK_ASSIGNED && !md_task_ended(t) && streq(t->service_name, svc->spec.name);
+}
+
+static const struct md_task *unheard_namesake(struct orch *orch, const struct md_service *svc)
+{
+	MAP_FOREACH(&orch->absent, e) {
+		const struct md_node *n = sched_node(orch->sched, e->key);
+		if (!n || !runs_unheard(n, orch_absence(orch, e->key)))
+			continue;
+
+		struct store_list here = store_tasks_of_node(orch->s, e->key);
+		for (size_t i = 0; i < here.n; i++)
+			if (is_namesake(svc, here.v[i]) && may_have_started(orch, here.v[i]))
+				return here.v[i];
+	}
+	return NULL;
+}
+
+/* A daemon that is back needs time to stop the task. */
+static const struct md_task *stopping_namesake(struct orch *orch, const struct md_service *svc)
+{
+	MAP_FOREACH(&orch->services, e) {
+		if (store_get(orch->s, STORE_SERVICE, e->key))
+			continue;
+
+		struct store_list left = store_tasks_of_service(orch->s, e->key);
+		for (size_t i = 0; i < left.n; i++) {
+			const struct md_task *t = left.v[i];
+			const struct md_node *n = sched_node(orch->sched, t->node.s);
+			if (is_namesake(svc, t) && n && !md_node_absent(n))
+				return t;
+		}
+	}
+	return NULL;
+}
+
+const struct md_task *lost_namesake(struct orch *orch, const struct md_service *svc)
+{
+	if (!svc || !md_runs_once(svc))
+		return NULL;
+
+	bool waited = false;
+	struct store_list own = store_tasks_of_service(orch->s, svc->meta.id);
+	for (size_t i = 0; i < own.n; i++) {
+		const struct md_task *t = own.v[i];
+		/* A service that has begun has given the old task up, also if its machine answers again. */
+		if (t->status.state >= MD_TASK_ASSIGNED)
+			return NULL;
+		waited = waited || streq(t->status.message, LOST_AWAITS_NAMESAKE);
+	}
+
+	const struct md_task *old = unheard_namesake(orch, svc);
+	return !old && waited ? stopping_namesake(orch, svc) : old;
 }
 
 /* ---- the restart policy ---- */

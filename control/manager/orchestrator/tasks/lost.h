@@ -5,6 +5,9 @@
 #include "control/manager/orchestrator/orchestrator.h"
 #include "control/model/nodes/replace.h"
 
+/* The status message of a task that waits for lost_namesake. */
+#define LOST_AWAITS_NAMESAKE "waiting for the task of the removed service to end"
+
 struct reconcile;
 struct slot;
 struct view;
@@ -15,6 +18,8 @@ void lost_mark(struct reconcile *rec);
 bool lost_awaited(const struct view *v);
 /* Does the slot stay as it is, because its task would lose its traffic and yet not stop? The update's status says so. */
 bool lost_holds(struct reconcile *rec, const struct slot *s);
+/* Returns a task of a removed service of the same name that the first tasks of svc wait for, or NULL. svc may be NULL. */
+const struct md_task *lost_namesake(struct orch *orch, const struct md_service *svc);
 /* A lost task is replaced: the other services of its pod are checked too. */
 void lost_tell_pod(struct reconcile *rec);
 /* What the restart policy makes of the slot's stranded task. */

@@ -204,6 +204,98 @@ static void a_drain_ends_the_wait_for_a_daemon(void **)
 	assert_running(&c->w, "worker", NULL, 1);
 }
 
+static struct cluster *recreate_beside_a_stopped_daemon(int64_t after)
+{
+	struct cluster *c = cluster(3);
+	start(c, "worker", 1, NULL);
+	stop_daemon(c, 1);
+	run(c, after);
+	struct store_tx *tx = store_tx_new(c->w.s, c->w.now);
+	store_tx_delete(tx, STORE_SERVICE, world_service(&c->w, "worker")->meta.id);
+	assert_int_equal(world_commit(&c->w, tx), 0);
+	world_add_service(&c->w, "worker", 1, NULL);
+	/* The node is absent before the test's nodes obey again. */
+	for (int i = 0; i < 100; i++) {
+		c->w.now += TICK;
+		beat(c, 0);
+		beat(c, 2);
+		pass(c);
+	}
+	world_add_service(&c->w, "other", 1, NULL);
+	run(c, 100 * SEC);
+
+	assert_running(&c->w, "other", NULL, 1);
+	assert_running(&c->w, "worker", NULL, 0);
+	assert_non_null(strstr(task_of(&c->w, "worker", 0)->status.err, "node n1 is down: its machine answers"));
+	return c;
+}
+
+static void a_new_service_waits_until_the_daemon_has_stopped_its_namesake(void **)
+{
+	struct cluster *c = recreate_beside_a_stopped_daemon(TICK);
+	lead(c);
+	run(c, 100 * SEC);
+	assert_running(&c->w, "worker", NULL, 0);
+
+	/* The test's nodes stop no task in these passes. */
+	connect_node(c, 1);
+	for (int i = 0; i < 5; i++)
+		pass(c);
+	assert_int_equal(status(c, 1)->state, MD_NODE_READY);
+	assert_int_equal(task_of(&c->w, "worker", 0)->status.state, MD_TASK_PENDING);
+
+	run(c, SEC);
+	assert_running(&c->w, "worker", NULL, 1);
+}
+
+static void a_drain_ends_the_wait_for_a_namesake(void **)
+{
+	struct cluster *c = recreate_beside_a_stopped_daemon(20 * SEC);
+	set_available(c, 1, MD_AVAIL_DRAIN);
+	run(c, SEC);
+	assert_running(&c->w, "worker", NULL, 1);
+}
+
+static void a_namesake_on_a_silent_machine_is_given_up_for_good(void **)
+{
+	struct cluster *c = recreate_beside_a_stopped_daemon(20 * SEC);
+	c->link[1] = CUT;
+	run(c, 10 * SEC);
+	assert_running(&c->w, "worker", NULL, 1);
+
+	c->link[1] = NO_LEADER;
+	run(c, 20 * SEC);
+	world_update(&c->w, "worker", image2);
+	run(c, SEC);
+	assert_running(&c->w, "worker", "bb:2", 1);
+}
+
+static void two_replicas(struct md_service_spec *s)
+{
+	s->mode.replicated->replicas.v = 2;
+}
+
+static void one_replica(struct md_service_spec *s)
+{
+	s->mode.replicated->replicas.v = 1;
+}
+
+static void scaling_out_and_back_keeps_the_task_that_cannot_be_stopped(void **)
+{
+	struct cluster *c = cluster(3);
+	start(c, "worker", 1, NULL);
+	stop_daemon(c, 1);
+	run(c, 20 * SEC);
+	world_update(&c->w, "worker", two_replicas);
+	run(c, 20 * SEC);
+	assert_int_equal(tasks(c, "worker"), 2);
+
+	world_update(&c->w, "worker", one_replica);
+	run(c, 20 * SEC);
+	assert_int_equal(tasks(c, "worker"), 1);
+	assert_int_equal(on_node(&c->w, "n1"), 1);
+}
+
 /* ---- the ports of members ---- */
 
 static void member_on_network(struct md_service_spec *s)
@@ -274,6 +366,10 @@ int main(void)
 		T(a_task_that_its_node_has_not_heard_of_is_replaced),
 		T(a_task_that_was_replaced_holds_nothing_up),
 		T(a_drain_ends_the_wait_for_a_daemon),
+		T(a_new_service_waits_until_the_daemon_has_stopped_its_namesake),
+		T(a_drain_ends_the_wait_for_a_namesake),
+		T(a_namesake_on_a_silent_machine_is_given_up_for_good),
+		T(scaling_out_and_back_keeps_the_task_that_cannot_be_stopped),
 		T(a_member_awaits_the_ports_that_belong_to_no_role),
 		T(any_port_stands_in_for_one_that_the_kernel_chose),
 #undef T
