@@ -11,6 +11,7 @@
 #include "base/core/mem.h"
 #include "base/spec/folders.h"
 #include "base/text/path.h"
+#include "control/agent/oci/declared.h"
 #include "control/agent/oci/parts.h"
 #include "control/helpers/shared/subpath.h"
 #include "control/helpers/shim/shim.h"
@@ -388,10 +389,12 @@ int oci_mounts_make(const struct oci_in *in, struct oci_out *out, json_t **list,
 	for (size_t i = 0; i < c->mounts.n && !rc; i++)
 		rc = mesh_about(err, c->mounts.v[i].target, mount_one(&ms, &c->mounts.v[i], err));
 	mount_shipped(&ms);
-	for (size_t i = 0; !rc && in->image && i < in->image->volumes.n; i++) {
+	CLEAN_STRS struct str_list declared = { 0 };
+	declared_targets(in->task, in->image ? &in->image->volumes : NULL, &declared);
+	for (size_t i = 0; !rc && i < declared.n; i++) {
 		struct md_mount m = { .type = MD_MOUNT_VOLUME };
-		if (!has_mount(ms.list, in->image->volumes.v[i]) && in->image->volumes.v[i][0] == '/')
-			rc = mount_volume(&ms, &m, "", in->image->volumes.v[i], err);
+		if (!has_mount(ms.list, declared.v[i]))
+			rc = mount_volume(&ms, &m, "", declared.v[i], err);
 	}
 	own_file(&ms, "hostname", "/etc/hostname");
 	own_file(&ms, "hosts", "/etc/hosts");

@@ -123,6 +123,8 @@ static void list_anonymous(struct atask *t)
 		note_anonymous(t, c->mounts.v[i].target);
 	for (size_t i = 0; im && i < im->config.volumes.n; i++)
 		note_anonymous(t, im->config.volumes.v[i]);
+	LIST_EACH(&t->rec.task.anonymous, const struct str_pair, kept)
+		note_anonymous(t, kept->key);
 }
 
 void atask_report(struct atask *t)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/task/view.h"
 
-#include "base/text/path.h"
 #include "control/agent/core/agent_state.h"
+#include "control/agent/oci/declared.h"
 #include "control/agent/task/oci_ctx.h"
 #include "control/agent/volume/of_plugin.h"
 #include "control/agent/volume/fenced.h"
@@ -85,12 +85,9 @@ void agent_each_mount(struct agent *a, const struct agent_container *c,
 		pass_mount(a, c, s->type == MD_MOUNT_VOLUME || s->type == MD_MOUNT_UNSET ? &volumes : NULL, &m, fn,
 		           arg);
 	}
-	for (size_t i = 0; im && i < im->config.volumes.n; i++) {
-		struct agent_mount m = { .target = im->config.volumes.v[i] };
-		bool covered = false;
-		for (size_t k = 0; sp && k < sp->mounts.n; k++)
-			covered = covered || path_same(sp->mounts.v[k].target, m.target);
-		if (!covered && volumes < c->volumes->n)
-			pass_mount(a, c, &volumes, &m, fn, arg);
-	}
+
+	CLEAN_STRS struct str_list declared = { 0 };
+	declared_targets(c->task, im ? &im->config.volumes : NULL, &declared);
+	for (size_t i = 0; i < declared.n && volumes < c->volumes->n; i++)
+		pass_mount(a, c, &volumes, &(struct agent_mount){ .target = declared.v[i] }, fn, arg);
 }

@@ -467,7 +467,7 @@ bool anonymous_lacks(const struct md_service *svc, const struct md_task *t)
 		if (!is_for(kept, t) || streq(smap_get(&t->anonymous, kept->target), kept->name))
 			continue;
 
-		/* A task that has started without any volume there has an image that declares none. */
+		/* A task that has started without any volume there runs on. */
 		const char *mounted = smap_get(&t->status.anonymous, kept->target);
 		if (mounted ? !streq(mounted, kept->name) : !t->status.container)
 			return true;
