@@ -117,8 +117,7 @@ static void search_run(struct work *w)
 static void search_done(struct work *w, int status)
 {
 	CLEAN_FREE struct search *s = CONTAINER_OF(w, struct search, w);
-	(void)status; /* a search that has not run finds nothing */
-	s->cb(s->arg, &s->written);
+	s->cb(s->arg, status ? &s->volumes : &s->written);
 	strs_clear(&s->volumes);
 	strs_clear(&s->written);
 }

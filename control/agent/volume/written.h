@@ -15,7 +15,7 @@ bool volume_is_written(struct work *w, const struct agent_volume *v);
 
 /* written is borrowed. */
 typedef void (*agent_written_fn)(void *arg, const struct str_list *written);
-/* Reads the disk on a thread, and calls cb once. Volumes of plugins are never among the written ones. */
+/* Reads the disk on a thread, and calls cb once. Volumes of plugins are not written. If it cannot look, all count as written. */
 void agent_find_written(struct agent *a, const struct str_list *volumes, agent_written_fn cb, void *arg);
 /* Removes the volume after a look on a thread, unless it is written or in use. */
 void volume_remove_unwritten(struct agent *a, const char *name);

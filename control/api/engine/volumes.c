@@ -7,6 +7,7 @@
 #include "control/agent/plugin/volumes.h"
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_keep.h"
+#include "control/agent/volume/written.h"
 #include "control/api/common/filters.h"
 #include "control/api/engine/containers.h"
 #include "control/api/engine/volume_node.h"
@@ -318,8 +319,9 @@ struct pruning {
 	struct req *r;
 	struct listing l;
 	struct str_list names, dirs;
-	bool unsure; /* no manager has said which volumes services need */
-	bool all;    /* for old clients, whose prune includes named volumes */
+	struct str_list of_services; /* A plain prune takes these of the names only if they are not written. */
+	bool unsure;                 /* no manager has said which volumes services need */
+	bool all;                    /* for old clients, whose prune includes named volumes */
 };
 
 /* One that a service has kept counts as named, also after the node has left its swarm. */
@@ -338,6 +340,8 @@ static bool take_unused(void *arg, const struct agent_volume *v)
 		return true;
 	strs_add(&p->names, v->name);
 	strs_add(&p->dirs, elsewhere ? "" : v->mountpoint);
+	if (!p->all && (v->stamp.generation || v->restored))
+		strs_add(&p->of_services, v->name);
 	return true;
 }
 
@@ -371,6 +375,28 @@ static void on_measured(void *arg, const int64_t *bytes)
 	req_unref(p->r);
 	strs_clear(&p->names);
 	strs_clear(&p->dirs);
+	strs_clear(&p->of_services);
+}
+
+/* The leader binds a volume only after a report, which may come ten seconds after the first write. */
+static void spare_written(void *arg, const struct str_list *written)
+{
+	struct pruning *p = arg;
+	CLEAN_STRS struct str_list names = p->names, dirs = p->dirs;
+	p->names = p->dirs = (struct str_list){ 0 };
+	for (size_t i = 0; i < names.n; i++) {
+		if (strs_has(written, names.v[i]))
+			continue;
+
+		strs_add(&p->names, names.v[i]);
+		strs_add(&p->dirs, dirs.v[i]);
+	}
+
+	struct agent *agent = req_live(p->r) ? api_agent(p->r->api) : NULL;
+	if (agent)
+		agent_measure(agent, &p->dirs, on_measured, p);
+	else
+		on_measured(p, NULL);
 }
 
 static void prune(void *arg, int code, const struct mesh_err *)
@@ -383,7 +409,7 @@ static void prune(void *arg, int code, const struct mesh_err *)
 		agent_each_volume(agent, take_unused, p);
 	filters_clear(&p->l.f);
 	if (agent)
-		agent_measure(agent, &p->dirs, on_measured, p);
+		agent_find_written(agent, &p->of_services, spare_written, p);
 	else
 		on_measured(p, NULL);
 }
