@@ -9,6 +9,7 @@
 #include "cli/stack/release/networks.h"
 #include "cli/stack/release/objects.h"
 #include "cli/stack/release/preview.h"
+#include "cli/stack/release/renames.h"
 #include "cli/stack/release/services.h"
 #include "cli/stack/release/stepwise.h"
 #include "cli/stack/release/versions.h"
@@ -40,7 +41,9 @@ static int find_steps(struct steps *s, json_t *pins, struct mesh_err *err)
 		rc = networks_plan(s, err);
 	if (!rc)
 		rc = versions_plan(s, err);
-	return rc ? rc : services_plan(s, pins, err);
+	if (!rc)
+		rc = services_plan(s, pins, err);
+	return rc || !s->of_meshd ? rc : renames_check(s, err);
 }
 
 /* ---- sending ---- */

@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A volume that the image declares is its service's data once a task has written it."""
 import json
+import re
+import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -72,6 +75,60 @@ def test_later_tasks_get_the_written_volume_and_the_files_of_their_image(fresh_l
     lab.meshctl(1, "volume", "rm", "--node", "n1", name)
     assert in_task(lab, "cat /data/rows") == "row\n"
     wait_for(lambda: bound(lab) == ["rows"], what="the named volume to take its place")
+
+
+@pytest.mark.long
+def test_the_volume_stays_whatever_a_new_image_declares(fresh_lab: Callable[..., Lab]) -> None:
+    lab = fresh_lab(nodes=1, plane="nft")
+    lab.meshctl(1, "run", "--name", "base", IMAGE, "true")
+    for tag, path in ("old", "/pg/data"), ("parent", "/pg"), ("child", "/pg/data/sub"):
+        lab.meshctl(1, "commit", "--change", f"VOLUME {path}", "base", f"db:{tag}")
+    deploy(lab, image="db:old")
+    in_task(lab, "mkdir /pg/data/sub && echo row >/pg/data/sub/rows")
+    for image in "db:parent", "db:child", IMAGE:
+        replace_task(lab, partial(deploy, lab, image=image))
+        assert in_task(lab, "cat /pg/data/sub/rows") == "row\n", image
+        [name] = bound(lab)
+        container = lab.running("shop_db")[0]["Status"]["ContainerStatus"]["ContainerID"]
+        assert {m["Destination"]: m["Name"] for m in lab.get(1, f"/containers/{container}/json")["Mounts"]}["/pg/data"] == name
+
+
+def test_a_plain_prune_keeps_a_volume_that_was_just_written(fresh_lab: Callable[..., Lab]) -> None:
+    lab = fresh_lab(nodes=1, plane="nft")
+    deploy(lab, image=IMAGE, volumes=["/data"])
+    lab.wait_running("shop_db", 1)
+    wait_for(lambda: [c for v in lab.get(1, "/_mesh/volumes")["Volumes"] for c in v["Copies"] if c["Listed"]], what="the volume to be listed")
+    in_task(lab, "echo row >/data/rows")
+    lab.meshctl(1, "service", "rm", "shop_db")
+    wait_for(lambda: not lab.meshctl(1, "ps", "-aq").stdout, what="the container to go")
+    for _ in range(10):
+        assert "Deleted" not in lab.meshctl(1, "volume", "prune", "-f").stdout
+        time.sleep(0.1)
+    assert len(list(Path(lab.state(1)).glob("volumes/*/_data/rows"))) == 1
+
+
+def test_a_rename_stops_until_the_data_has_a_name(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+    lab = fresh_lab(nodes=1, plane="nft")
+
+    def rename(name: str, mount: str, rc: int = 0) -> str:
+        named = {mount.split(":")[0]: {}} if ":" in mount else {}
+        stack = json.dumps({"services": {name: SHOP | {"image": IMAGE, "volumes": [mount]}}, "volumes": named})
+        return str(lab.meshctl(1, "stack", "deploy", "-d", "--prune", "--resolve-image", "never", "-c", "-", "shop", stdin=stack, rc=rc).stderr)
+
+    rename("unwritten", "/data")
+    lab.wait_running("shop_unwritten", 1)
+    rename("db", "/data")
+    in_task(lab, "echo row >/data/rows")
+    said = rename("pg", "/data", rc=1)
+    assert "shop_pg would start without the data that shop_db has written to /data" in said
+    assert lab.meshctl(1, "service", "ls", "--format", "{{.Name}}").stdout.split() == ["shop_db"]
+
+    remove, keep = re.findall(r"`(meshctl .*?)`", said)
+    for command in [*keep.split(" && "), remove]:
+        lab.meshctl(1, *[str(tmp_path / word) if word.endswith(".tar") else word for word in command.split()[1:]])
+    [key] = re.findall(r"mount the volume (\S+) at /data", said)
+    rename("pg", f"{key}:/data")
+    assert lab.exec(lab.wait_running("shop_pg", 1)[0], "cat", "/data/rows").stdout == "row\n"
 
 
 @pytest.mark.long
