@@ -71,6 +71,7 @@ def test_later_tasks_get_the_written_volume_and_the_files_of_their_image(fresh_l
     lab.meshctl(1, "service", "scale", "shop_db=0")
     lab.meshctl(1, "volume", "backup", name, str(tmp_path / "rows.tar"))
     lab.meshctl(1, "volume", "restore", "--node", "n1", "rows", str(tmp_path / "rows.tar"))
+    lab.meshctl(1, "volume", "forget", "shop_db:/data")
     lab.meshctl(1, "service", "update", "--mount-add", "source=rows,target=/data", "--replicas", "1", "shop_db")
     lab.meshctl(1, "volume", "rm", "--node", "n1", name)
     assert in_task(lab, "cat /data/rows") == "row\n"
