@@ -249,12 +249,17 @@ static uint64_t generation_at(int64_t time)
 	return (uint64_t)MAX(time, 0) / NS_PER_MS;
 }
 
+static bool can_be_asked(const struct orch *orch, const struct md_volume_copy *c)
+{
+	return c && !c->shared && !c->missing && claim_can_check(claim_node(orch->tx, c->node.s));
+}
+
 /* next is the task that would start without the volume, or NULL. */
 static struct question question_about(const struct orch *orch, const struct md_service *svc, const struct md_volume *v,
                                       const struct md_task *next)
 {
 	const struct md_volume_copy *c = md_volume_current(v);
-	if (!c || c->shared || c->missing || !claim_can_check(claim_node(orch->tx, c->node.s)))
+	if (!can_be_asked(orch, c))
 		return (struct question){ 0 };
 
 	int64_t created_at = next ? next->meta.created_at : 0;
@@ -274,6 +279,17 @@ static const struct md_task *next_of(const struct slot *s)
 	return ID_EMPTY(t->node) || t->desired_state < MD_TASK_RUNNING ? t : NULL;
 }
 
+/* A node reports when it has written a new generation. */
+static void look_after(struct orch *orch, const struct md_volume *v, int64_t since)
+{
+	if (md_volume_current(v)->generation > generation_at(since))
+		return;
+
+	struct md_volume *e = volume_edit(orch->tx, v->name);
+	struct md_volume_copy *c = volume_copy_edit(e, md_volume_current(e)->node.s);
+	c->generation = MAX(volume_next_generation(orch->tx, e), generation_at(since) + 1);
+}
+
 static void ask_node(struct reconcile *rec, const struct md_volume *v, const struct md_task *next)
 {
 	struct orch *orch = rec->orch;
@@ -285,13 +301,7 @@ static void ask_node(struct reconcile *rec, const struct md_volume *v, const str
 		wake_at(rec, q.deadline);
 	else if (next && ID_EMPTY(next->node))
 		orch->retry_waiting = true;
-
-	if (md_volume_current(v)->generation > generation_at(q.since))
-		return;
-
-	struct md_volume *e = volume_edit(orch->tx, v->name);
-	struct md_volume_copy *c = volume_copy_edit(e, md_volume_current(e)->node.s);
-	c->generation = MAX(volume_next_generation(orch->tx, e), generation_at(q.since) + 1);
+	look_after(orch, v, q.since);
 }
 
 /* ---- a step ---- */
@@ -318,6 +328,19 @@ static void release(struct reconcile *rec, const char *name)
 	volume_copy_drop(rec->orch->tx, v, node.s);
 }
 
+/* The service was scaled up. Its single replica may have written the volume since the last report. */
+static void release_after_look(struct reconcile *rec, const char *name)
+{
+	const struct md_volume *v = volume_get(rec->orch->tx, name);
+	const struct md_volume_copy *c = md_volume_current(v);
+	int64_t changed_at = rec->svc->meta.updated_at;
+
+	if (can_be_asked(rec->orch, c) && c->on_disk <= generation_at(changed_at))
+		look_after(rec->orch, v, changed_at);
+	else
+		release(rec, name);
+}
+
 static void review_record(struct reconcile *rec, const char *name)
 {
 	const struct md_volume *v = volume_get(rec->orch->tx, name);
@@ -337,8 +360,10 @@ static void review_record(struct reconcile *rec, const char *name)
 	bool is_taken = kept_at(rec->svc, slot, u->target);
 	if (!is_taken && is_written(md_volume_current(v)))
 		adopt(rec, v, slot);
-	else if (is_taken || has_successor || !md_keeps_anonymous(&rec->svc->spec))
+	else if (is_taken || has_successor)
 		release(rec, name);
+	else if (!md_keeps_anonymous(&rec->svc->spec))
+		release_after_look(rec, name);
 	else
 		ask_node(rec, v, next_of(s));
 }

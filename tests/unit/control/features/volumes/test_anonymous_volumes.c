@@ -377,6 +377,28 @@ static void a_service_that_is_scaled_up_fails_over_and_comes_back_to_its_data(vo
 	world_close(&w);
 }
 
+static void what_was_written_just_before_scaling_up_is_kept(void **)
+{
+	for (int is_written = 0; is_written <= 1; is_written++) {
+		struct world w;
+		begin(&w, 1, NULL);
+		const char *name = is_written ? write_row(&w, 0) : volume_of(&w, 0);
+		WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "db")->meta.id, struct md_service, s, {
+			s->spec.mode.replicated->replicas.v = 2;
+			s->meta.updated_at = w.now;
+		});
+		run(&w, 2);
+		assert_int_equal(store_count(w.s, STORE_VOLUME), is_written);
+
+		update(&w);
+		run(&w, 30);
+		set_scale(&w, "db", 1);
+		run(&w, 20);
+		assert_int_equal(streq(volume_of(&w, 0), name), is_written);
+		world_close(&w);
+	}
+}
+
 static void is_stateful(struct md_service_spec *s)
 {
 	smap_set(&s->labels, MD_LABEL_STATEFUL, "true");
@@ -483,6 +505,7 @@ int main(void)
 		cmocka_unit_test(logs_are_no_data),
 		cmocka_unit_test(the_label_ends_the_binding),
 		cmocka_unit_test(a_service_that_is_scaled_up_fails_over_and_comes_back_to_its_data),
+		cmocka_unit_test(what_was_written_just_before_scaling_up_is_kept),
 		cmocka_unit_test(each_member_gets_its_own_again),
 		cmocka_unit_test(a_rollback_from_a_named_volume_gets_it_again),
 		cmocka_unit_test(a_restored_volume_finds_its_service),
