@@ -104,10 +104,12 @@ static void before_update(const struct admission *a, enum spec_origin origin, st
 }
 
 static void admitted(const struct admission *a, enum spec_origin origin, struct md_service *svc,
-                     const struct md_service *)
+                     const struct md_service *old)
 {
-	if (origin == SPEC_CREATED)
-		change_keep_data(a, &svc->spec, NULL);
+	if (origin == SPEC_CREATED || origin == SPEC_ROLLED_BACK)
+		change_keep_data(a, &svc->spec, old);
+	else
+		change_follow_in_previous(a, svc, old);
 }
 
 /* ---- following the store and the nodes ---- */

@@ -314,7 +314,7 @@ static int go_back(const struct admission *a, struct md_service *sv, const struc
 	if (rc)
 		return rc;
 	changed_job(sv, &old->spec, store_tx_now(a->tx));
-	FEATURE_CALL(admitted, a, SPEC_ROLLED_BACK, sv, old);
+	FEATURE_CALL(admitted, &back, SPEC_ROLLED_BACK, sv, old);
 	store_tx_touch_version(a->tx, sv);
 	return 0;
 }

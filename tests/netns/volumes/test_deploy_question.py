@@ -95,7 +95,7 @@ def test_an_edited_path_keeps_the_data_if_the_owner_says_so(site: Site) -> None:
 
 
 @pytest.mark.long
-def test_another_volume_is_asked_about_and_a_rollback_is_not(site: Site) -> None:
+def test_another_volume_is_asked_about_also_in_a_rollback(site: Site) -> None:
     deploy(site, "named", on_n2("rows:/d"))
     site.sh("db", "echo one >/d/rows")
     said = deploy(site, "named", on_n2("other:/d"), rc=1)
@@ -115,6 +115,7 @@ def test_another_volume_is_asked_about_and_a_rollback_is_not(site: Site) -> None
     assert site.sh("db", "echo $V; ls /d") == ["3"]
     write_rows(site)
     assert "meshctl volume use shop_db:/d" in deploy(site, "named", on_n2("rows:/d"), "--dry-run", rc=1)
+    choose(site, site.ctl("stack", "rollback", "--detach=false", "shop", rc=1), FOLLOW)
     site.ctl("stack", "rollback", "--detach=false", "shop")
     assert site.sh("db", "echo $V; cat /d/rows") == ["2", "one"]
 

@@ -169,6 +169,7 @@ struct copies {
 	bool missing, deleted; /* These hold for all copies. */
 	bool exists;           /* A node has said that it has the folder's path. */
 	bool silent;           /* The node of a copy is ready, but has not answered. */
+	bool unseen;           /* A task may have written a copy since its node's last report. */
 };
 
 static struct source_state state_of_copy(const struct md_volume *v, const struct md_volume_copy *c,
@@ -182,6 +183,17 @@ static struct source_state state_of_copy(const struct md_volume *v, const struct
 		state.modified_at = fresh->modified_at;
 	}
 	return state;
+}
+
+static bool has_running_writer(const struct store *s, const char *name, const char *node)
+{
+	struct store_list tasks = store_tasks_of_node(s, node);
+	for (size_t i = 0; i < tasks.n; i++) {
+		const struct md_task *t = tasks.v[i];
+		if (t->status.state == MD_TASK_RUNNING && md_task_mounts(t, name, MD_MOUNTS_WRITABLE))
+			return true;
+	}
+	return false;
 }
 
 static struct copies copies_of(const struct sight *x, const struct md_volume *v)
@@ -207,6 +219,7 @@ static struct copies copies_of(const struct sight *x, const struct md_volume *v)
 		all.deleted &= fresh ? fresh->deleted : c->deleted;
 		all.exists |= own && !own->absent;
 		all.silent |= x->disks && !disk && n && n->status.state == MD_NODE_READY;
+		all.unseen |= !fresh && has_running_writer(x->s, v->name, c->node.s);
 	}
 	return all;
 }
@@ -401,8 +414,10 @@ static bool has_data(const struct store *s, const struct comparison *c)
 	/* A volume that the image declares begins with the image's files. */
 	if (!c->last.user->source)
 		return c->had.written || (c->had.bound && c->had.has_files);
-	if (!c->last.volume->path)
-		return c->had.has_files && !path_is_scratch(c->m->target);
+	if (!c->last.volume->path) {
+		bool may_have_files = c->had.has_files || (c->had.unseen && !c->m->compared);
+		return may_have_files && !path_is_scratch(c->m->target);
+	}
 
 	/* What another service has written is not the data of a reader. */
 	const struct md_mount *now = deployed_mount(s, c->m->service, c->m->target);
@@ -505,6 +520,8 @@ static void decide_mount(const struct sight *x, struct deploy_mount *m)
 		decide_kept(m, &c);
 
 	if (verdict == RULE_ASK) {
+		if (!c.last.volume->path && !c.had.has_files && c.had.unseen)
+			c.had.state.remark = "a running task can write it";
 		const struct source_state named = state_of_named(x, &c);
 		m->refusal = refusal_of_other_data(c.last.user, &c.had.state, &named, x->now);
 	} else if (verdict == RULE_KEEP && c.had.silent && f.answer != MD_ANSWER_KEEP) {

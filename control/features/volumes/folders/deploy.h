@@ -32,6 +32,9 @@ struct deploy_mount {
 	bool single;      /* The service runs one task. */
 	struct str_list constraints;
 
+	/* Only admission sets this. It says that meshctl has just had the nodes asked about the mount. */
+	bool compared;
+
 	/* deploy_decide fills in these fields. */
 	enum deploy_action action;
 	char *path, *hostname; /* The data is here, or was. */

@@ -44,9 +44,8 @@ bool missing_accept(struct store_tx *tx, const struct md_service *svc, const str
 	return waits;
 }
 
-/* Returns the folder that the service has at the target, if that has moved away from this path. */
-static const struct md_volume *moved_folder(const struct store *s, const char *service, const char *target,
-                                            const char *path)
+const struct md_volume *missing_moved_folder(const struct store *s, const char *service, const char *target,
+                                             const char *path)
 {
 	const struct md_volume *v = history_folder(s, service, target);
 	const struct md_volume_copy *c = md_volume_current(v);
@@ -70,7 +69,7 @@ static struct volume_wait why_at(const struct store_tx *tx, const struct md_serv
 	if (c && c->reported && !c->missing)
 		return (struct volume_wait){ 0 };
 
-	const struct md_volume *moved = moved_folder(store_tx_base(tx), svc->spec.name, m->target, path);
+	const struct md_volume *moved = missing_moved_folder(store_tx_base(tx), svc->spec.name, m->target, path);
 	return moved ? advice_moved(svc, m, moved) : (struct volume_wait){ 0 };
 }
 

@@ -18,3 +18,6 @@ bool missing_accept(struct store_tx *tx, const struct md_service *svc, const str
  * is empty. The caller frees it.
  */
 struct volume_wait missing_why(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t);
+/* Returns the folder that the service has at the target, if that has moved away from this path. */
+const struct md_volume *missing_moved_folder(const struct store *s, const char *service, const char *target,
+                                             const char *path);

@@ -300,6 +300,7 @@ static const char *update(struct world *w, struct admission a, struct md_mount m
 }
 
 static const struct admission client, release = { .by_release = true }, rollback = { .rolls_back = true };
+static const struct admission stack_rollback = { .by_release = true, .rolls_back = true };
 static const struct md_mount other_volume = { MD_MOUNT_VOLUME, (char *)"other", (char *)"/data" };
 static const struct md_mount other_path = { MD_MOUNT_BIND, (char *)"/q/data", (char *)"/data" };
 static const struct md_mount in_memory = { MD_MOUNT_TMPFS, NULL, (char *)"/data" };
@@ -312,29 +313,118 @@ static void every_client_is_held_to_the_table(void **)
 		const char *given = changes[i].source ?: "none";
 		struct world w;
 		db_with_volume(&w, false);
-		assert_string_equal(update(&w, client, changes[i]), given);
+		/* The task may have written since the last report. A release has had each new source compared. */
+		assert_string_equal(update(&w, client, changes[i]), "stop");
+		assert_says(refusal, "its data is in rows on n1 (a running task can write it)");
+		assert_string_equal(update(&w, release, changes[i]), changes[i].source ?: "stop");
 
 		lists(&w, "rows", (struct wire_volume){ .size = 1 });
 		assert_string_equal(update(&w, release, changes[i]), "stop");
 		assert_string_equal(update(&w, client, changes[i]), "stop");
 		assert_says(refusal, "its data is in rows on n1");
 		assert_says(refusal, KEEP ". " FOLLOW);
-		assert_string_equal(update(&w, rollback, changes[i]), given);
+		assert_string_equal(update(&w, rollback, changes[i]), "stop");
+		assert_string_equal(update(&w, stack_rollback, changes[i]), "stop");
 
 		answer(&w, MD_ANSWER_KEEP);
 		assert_string_equal(update(&w, client, changes[i]), "rows");
+		assert_string_equal(update(&w, rollback, changes[i]), "rows");
 		answer(&w, MD_ANSWER_FOLLOW);
 		assert_string_equal(update(&w, client, changes[i]), given);
+		assert_string_equal(update(&w, rollback, changes[i]), given);
 		world_close(&w);
 	}
 }
 
-static void the_same_volume_may_get_another_target_or_become_read_only(void **)
+static void stopped(struct md_service_spec *s)
+{
+	s->mode.replicated->replicas = (struct opt_u64){ .set = true };
+}
+
+static void an_empty_volume_without_a_writer_is_left(void **)
+{
+	struct world w;
+	db_with_volume(&w, false);
+	world_update(&w, "db", stopped);
+	run(&w);
+	assert_string_equal(update(&w, client, other_volume), "other");
+	assert_string_equal(update(&w, client, dropped), "none");
+	world_close(&w);
+}
+
+static void a_rollback_leaves_a_folder_where_its_data_is(void **)
+{
+	struct md_mount reader = other_path;
+	reader.read_only = true;
+	struct world w;
+	db_with_folder(&w, false);
+	assert_string_equal(update(&w, rollback, other_path), "/q/data");
+	assert_string_equal(update(&w, rollback, reader), "/q/data");
+
+	lists(&w, "/p/data", (struct wire_volume){ .size = 1, .written = true });
+	assert_string_equal(update(&w, rollback, other_path), "/p/data");
+	assert_string_equal(update(&w, stack_rollback, other_path), "/p/data");
+	assert_string_equal(update(&w, stack_rollback, reader), "/p/data");
+
+	answer(&w, MD_ANSWER_FOLLOW);
+	assert_string_equal(update(&w, stack_rollback, other_path), "/q/data");
+	assert_string_equal(update(&w, stack_rollback, reader), "/q/data");
+
+	/* The project was renamed, so the earlier path leads nowhere. */
+	lists(&w, "/p/data", (struct wire_volume){ .size = 1, .written = true, .moved_from = other_path.source });
+	assert_string_equal(update(&w, stack_rollback, other_path), "/p/data");
+	world_close(&w);
+}
+
+static void a_rollback_keeps_a_copy_whose_first_write_is_not_reported(void **)
+{
+	struct world w;
+	db_with_folder(&w, true);
+	world_update(&w, "db", in_next_checkout);
+	run(&w);
+	find_on_n1(&w, "/q/data");
+	assert_string_equal(
+		update(&w, stack_rollback, (struct md_mount){ MD_MOUNT_BIND, (char *)"/p/data", (char *)"/data" }),
+		"/q/data");
+	world_close(&w);
+}
+
+/* Does the previous spec get the path that a release gives db? */
+static bool previous_follows(struct world *w)
+{
+	const struct md_service *old = world_service(w, "db");
+	struct admission a = { .store = w->s, .tx = store_tx_new(w->s, w->now), .by_release = true };
+	struct md_service *svc = store_tx_edit(a.tx, STORE_SERVICE, old->meta.id);
+	sch_free(&md_service_spec_schema, svc->previous_spec);
+	svc->previous_spec = sch_dup(&md_service_spec_schema, &old->spec);
+	in_next_checkout(&svc->spec);
+
+	change_follow_in_previous(&a, svc, old);
+	bool follows = streq(history_mount_at(svc->previous_spec, "/data")->source, "/q/data");
+	store_tx_free(a.tx);
+	return follows;
+}
+
+static void an_automatic_rollback_stays_on_the_copy(void **)
+{
+	struct world w;
+	db_with_folder(&w, true);
+	assert_false(previous_follows(&w));
+	world_update(&w, "db", stopped);
+	run(&w);
+	assert_true(previous_follows(&w));
+	answer(&w, MD_ANSWER_FOLLOW);
+	assert_false(previous_follows(&w));
+	world_close(&w);
+}
+
+static void the_same_volume_may_become_read_only_but_not_leave_its_target(void **)
 {
 	struct world w;
 	db_with_volume(&w, true);
 	assert_string_equal(update(&w, client, (struct md_mount){ MD_MOUNT_VOLUME, (char *)"rows", (char *)"/else" }),
-	                    "none");
+	                    "stop");
+	assert_says(refusal, KEEP ". " FOLLOW);
 	assert_string_equal(
 		update(&w, client,
 	               (struct md_mount){ MD_MOUNT_VOLUME, (char *)"rows", (char *)"/data", .read_only = true }),
@@ -442,7 +532,11 @@ int main(void)
 		cmocka_unit_test(the_answer_lasts_until_the_kind_of_mount_changes),
 		cmocka_unit_test(a_fresh_clone_waits_for_the_answer),
 		cmocka_unit_test(every_client_is_held_to_the_table),
-		cmocka_unit_test(the_same_volume_may_get_another_target_or_become_read_only),
+		cmocka_unit_test(an_empty_volume_without_a_writer_is_left),
+		cmocka_unit_test(a_rollback_leaves_a_folder_where_its_data_is),
+		cmocka_unit_test(a_rollback_keeps_a_copy_whose_first_write_is_not_reported),
+		cmocka_unit_test(an_automatic_rollback_stays_on_the_copy),
+		cmocka_unit_test(the_same_volume_may_become_read_only_but_not_leave_its_target),
 		cmocka_unit_test(only_a_release_has_had_its_folders_compared),
 		cmocka_unit_test(a_volume_that_the_image_declares_is_a_last_source),
 		cmocka_unit_test(a_relative_folder_with_data_belongs_to_one_stack),
