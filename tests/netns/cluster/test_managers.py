@@ -380,3 +380,16 @@ def test_a_node_before_the_last_release_is_refused(fresh_lab):
     l.verb("start", 2)
     l.wait_nodes()
     assert "refuses" not in l.meshctl(1, "why", "n2", rc=None).stdout
+
+
+@pytest.mark.long
+def test_a_join_that_times_out_leaves_a_daemon_that_can_join(fresh_lab: Callable[..., Lab]) -> None:
+    """The leader cannot call the new manager, but has a session with it."""
+    l = fresh_lab(nodes=2, init=False, images=False)
+    l.meshctl(1, "swarm", "init", "--advertise-addr", l.addr(1))
+    token = l.meshctl(1, "swarm", "join-token", "-q", "manager").stdout.strip()
+    join = "swarm", "join", "--token", token, l.addr(1)
+
+    assert "did not arrive in time" in l.meshctl(2, *join, "--advertise-addr", f"{l.addr(2)}:9", rc=1).stderr
+    wait_for(lambda: l.meshctl(2, *join, "--advertise-addr", l.addr(2), rc=None).returncode == 0, 30, "the second join")
+    assert "Ready" in l.meshctl(2, "node", "ls", "--filter", "role=manager").stdout

@@ -9,7 +9,7 @@ import shutil
 from pathlib import Path
 from typing import Any
 
-from meshlab import run, wait_for
+from meshlab import IMAGE, run, wait_for
 from restic_server import Restic
 from test_folders import Site, nodes, service, site, stack
 
@@ -216,10 +216,13 @@ def test_the_owner_chooses_among_different_files(site: Site) -> None:
             site.on_node(k, site.folder / "both" / name).parent.mkdir(parents=True)
             site.on_node(k, site.folder / "both" / name).write_text(text)
     (site.folder / "both").mkdir(exist_ok=True)
-    (site.folder / "both/stack.yml").write_text(stack(db=service("./rows:/d"), web=service("./code:/d")))
+    (site.folder / "both/stack.yml").write_text(stack(web=service("./code:/d")))
     site.ctl("stack", "deploy", "-d", "--resolve-image", "never", "-c", site.folder / "both/stack.yml", "shop")
     assert site.sh("web", "cat /d/page") == ["page"]
 
+    # A deploy would stop at these files, but `service create` does not ask the nodes.
+    site.ctl("service", "create", "-d", "--no-resolve-image", "--name", "shop_db", "--label", "com.docker.stack.namespace=shop", "--label", "mesh.backup./d=true",
+             "--mount", f"type=bind,src={site.folder}/both/rows,dst=/d", IMAGE)
     advice = " ".join(wait_why(site, "db", "several nodes have files for it").split())
     assert not site.lab.running("shop_db")
     assert all(f"meshctl volume use {site.folder}/both/rows n{k}" in advice for k in site.lab.nodes)
