@@ -93,7 +93,7 @@ def test_nothing_excuses_a_forbidden_call() -> None:
 
 @pytest.mark.parametrize("calls, twice", [("a0 a1 b2 b3", False), ("a0 b1 a1 b2", False), ("a0 b1 a3 b4", True), ("a0 b1 b2 c3 b5", True)])
 def test_a_worker_never_runs_beside_its_successor(calls: str, twice: bool) -> None:
-    beats = [workers.Beat("shop", task, int(at)) for task, at in map(list, calls.split())]
+    beats = [workers.Beat("shop", call[0], int(call[1])) for call in calls.split()]
     assert bool(workers.violations([workers.Beat("blog", "z", 0), *beats, workers.Beat("blog", "z", 9)])) == twice
 
 

@@ -56,7 +56,7 @@ def test_the_tasks_of_a_drill_answer_clients_and_call_nobody(network: Network, t
     cluster.overlay("net", "--ipv6")
 
     shown: dict[str, tuple[Machine, int]] = {}
-    for port, (node, on, mode) in enumerate(itertools.product(hosts, ([], ["--network", "net"]), ("ingress", "host")), 8100):
+    for port, (node, on, mode) in enumerate(itertools.product(hosts, ((), ("--network", "net")), ("ingress", "host")), 8100):
         cluster.create(f"app{port}", node, *on, "-p", f"mode={mode},published={port},target=8000")
         shown[f"app{port}"] = node, port
     cluster.create("direct", n1, "--network", "host")

@@ -56,7 +56,7 @@ def test_code_beside_data_is_asked_about_once(site: Site) -> None:
     before = site.lab.get(1, "/services/shop_db")["Version"]
 
     check_out(site, "r2", "2")
-    for flags in ["--dry-run"], []:
+    for flags in ("--dry-run",), ():
         said = deploy(site, "r2", on_n2("./src:/d"), *flags, rc=1)
         assert re.search(r"r1/src on n2 \(5B, changed \w+ ago\), but it would get \S+r2/src on n2 \(1B, changed \w+ ago\)", said), said
     assert site.lab.get(1, "/services/shop_db")["Version"] == before
