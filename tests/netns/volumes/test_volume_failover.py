@@ -128,7 +128,8 @@ def test_a_stopped_daemon_and_a_lonely_manager_prove_nothing(impatient: Lab) -> 
     create(lab, 1, {"db": [",volume-label=mesh.copies.max-age=1h"]})
     for verb, undo, k in ("stop", "start", 2), ("cut", "heal", 1):
         lab.verb(verb, k)
-        waits_for(lab, "db", "most nodes have not found the machine of n2 silent")
+        reason = "its machine answers" if verb == "stop" else "most nodes have not found the machine of n2 silent"
+        wait_for(lambda: reason in lab.meshctl(1, "service", "ps", "--no-trunc", "db").stdout, 60, reason, every=0.3)
         wait_writes(lab, 2, "db", after_s=10 if verb == "stop" else 0)
         assert copy_on(lab, 1, "db")["State"] == "standby"
         lab.verb(undo, k)

@@ -2,6 +2,7 @@
 """Volumes move between nodes while their tasks write. tests/sim/test_moves.c interrupts moves at every step; these have real files and daemons."""
 import json
 import os
+import re
 from pathlib import Path
 from typing import Any
 
@@ -97,11 +98,13 @@ def test_a_drain_moves_the_data_of_services_that_run_or_sleep(lab: Any) -> None:
     lab.meshctl(1, "service", "update", "-d", "--constraint-rm", f"node.hostname==n{here}", "lazy")
     lab.meshctl(1, "service", "scale", "-d", "lazy=0")
     wait_for(lambda: all(t["Status"]["State"] != "running" for t in lab.tasks("lazy")), 20, "it to sleep")
+    with open(f"{lab.config}/settings", "w") as f:  # An empty path would bind the task.
+        f.write("only read")
     pinned = lab.create("--name", "pinned", "--mount", "src=stuck,dst=/d", "--mount", f"type=bind,src={lab.config},dst=/b",
                         "--constraint", f"node.hostname==n{here}", IMAGE)
     drain = ("node", "update", "--availability", "drain", f"n{here}")
     for plan in lab.meshctl(1, *drain, "--dry-run").stdout, lab.meshctl(1, *drain).stderr:
-        assert f"of service db, to n{there}\n" in plan and "blocked: volume stuck of service pinned: node n" in plan
+        assert f"of service db, to n{there}\n" in plan and re.search(r"blocked: volume stuck( \(\S+\))? of service pinned: node n", plan), plan
         assert f"bind mount {lab.config} of service pinned" in plan and "meshctl volume moves" in plan
     wait_for(lambda: copies(lab, "drained").get(here) == copies(lab, "asleep").get(here) == "old", 40, "the data to leave")
     assert_whole(lab, "db", "drained", there)
