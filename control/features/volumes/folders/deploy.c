@@ -237,7 +237,7 @@ static struct source_state files_at(const struct sight *x, const char *path, con
 
 	STORE_EACH(x->s, STORE_NODE, struct md_node, n) {
 		const struct wire_path *look = path ? wire_path_at(disk_of(x, n->meta.id), path) : NULL;
-		if (search_is_better(look, NULL) && (!found.hostname || streq(md_node_name(n), preferred)))
+		if (look && search_is_better(look, NULL) && (!found.hostname || streq(md_node_name(n), preferred)))
 			found = state_of_look(n, look);
 	}
 	return found;

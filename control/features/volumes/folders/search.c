@@ -101,7 +101,7 @@ static void note_rivals(struct folder_search *x, const struct md_volume *v, cons
 	CLEAN_VEC struct advice_holders holders = { 0 };
 	STORE_EACH(store_tx_base(x->tx), STORE_NODE, struct md_node, n) {
 		const struct wire_path *answer = is_asked(n, t) ? answer_of(x, v, n) : NULL;
-		if (!search_is_better(best, answer))
+		if (answer && !search_is_better(best, answer))
 			vec_push(&holders, ((struct advice_holder){ n->meta.id, answer->size, answer->modified_at }));
 	}
 
@@ -127,7 +127,7 @@ static const struct md_node *choose_holder(struct folder_search *x, const struct
 		if (is_wanted && !best->moved_from && search_is_better(answer, NULL))
 			return n;
 
-		if (!search_is_better(best, answer)) {
+		if (answer && !search_is_better(best, answer)) {
 			holder = n;
 			holders++;
 			differ |= !search_have_same_files(best, answer);
