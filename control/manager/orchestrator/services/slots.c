@@ -247,17 +247,11 @@ static struct view *predecessor(const struct reconcile *rec, const struct slot *
 	return old && task_started(old->t) ? old : NULL;
 }
 
-bool slot_updates_first(const struct reconcile *rec, const struct slot *s)
-{
-	const struct view *old = elder(s);
-	return update_starts_first(rec->svc) && !(old && task_is(rec->orch, rec->svc, old->t, TASK_EXCLUSIVE));
-}
-
 static bool start_first(const struct reconcile *rec, const struct slot *s)
 {
 	if (last_replica_is_given_up(rec, s))
 		return false;
-	if (slot_updates_first(rec, s))
+	if (update_overlaps(rec, s))
 		return true;
 	if (s->moving)
 		return !restarted(s) && !service_is(rec->svc, SERVICE_ONE_WRITER) &&

@@ -24,8 +24,6 @@ void reconcile_fini(struct reconcile *rec);
 void slots_sort_out(struct reconcile *rec);
 /* Creates, starts and stops tasks of one slot. */
 void slot_decide(struct reconcile *rec, struct slot *s);
-/* Does an update start the slot's new task before it stops the old one? */
-bool slot_updates_first(const struct reconcile *rec, const struct slot *s);
 /* Does an earlier task of the slot, which must stop, still run? */
 bool still_stopping(const struct slot *s);
 /* Creates a task in the slot. replaced: the task that it restarts, which counts as an attempt, or NULL. */

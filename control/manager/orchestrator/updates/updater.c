@@ -3,7 +3,6 @@
 
 #include <sys/param.h>
 
-#include "control/manager/orchestrator/services/slots.h"
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/tasks/lost.h"
@@ -446,6 +445,18 @@ static enum slot_phase phase_of(struct reconcile *rec, struct slot *s, bool star
 	return starts_first && !(s->good && s->good->t->no_room) ? SLOT_OVERLAPPING : SLOT_PREPARING;
 }
 
+static bool is_exclusive(const struct reconcile *rec, const struct view *v)
+{
+	return v && task_is(rec->orch, rec->svc, v->t, TASK_EXCLUSIVE);
+}
+
+bool update_overlaps(const struct reconcile *rec, const struct slot *s)
+{
+	if (!update_starts_first(rec->svc) || is_exclusive(rec, s->outdated))
+		return false;
+	return s->down || !is_exclusive(rec, s->stranded);
+}
+
 void update_count(struct reconcile *rec)
 {
 	if (rec->updating)
@@ -457,7 +468,7 @@ void update_count(struct reconcile *rec)
 	rec->untried = is_untried(rec);
 	VEC_EACH(&rec->slots, struct slot, s)
 		if (!s->surplus)
-			slot_enter(rec, s, phase_of(rec, s, slot_updates_first(rec, s)));
+			slot_enter(rec, s, phase_of(rec, s, update_overlaps(rec, s)));
 
 	rec->pace.limit = rec->config->parallelism ?: UINT64_MAX;
 	if (md_is_stateful(&rec->svc->spec.labels))

@@ -15,6 +15,8 @@ bool update_lets_load(struct reconcile *rec, const struct md_task *t);
 void update_before(struct reconcile *rec);
 /* Called for a wanted task that has ended: a failure may pause the update or roll it back. */
 void update_saw_end(struct reconcile *rec, const struct md_task *t);
+/* Does an update start the slot's new task before it stops the old one? */
+bool update_overlaps(const struct reconcile *rec, const struct slot *s);
 /* Gives each slot its phase, and takes the census; after slots_sort_out. */
 void update_count(struct reconcile *rec);
 /* May one more slot in which no task serves get the new spec? */
