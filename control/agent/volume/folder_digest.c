@@ -63,7 +63,8 @@ uint64_t folder_digest(const char *path)
 	FTSENT *e;
 	for (size_t n = 0; n < ENTRIES_MAX && (e = fts_read(tree)); n++) {
 		bool is_left_out = streq(e->fts_name, ".git") || folder_entry_is_no_data(e->fts_name);
-		if (e->fts_level > 0 && is_left_out)
+		bool is_cache = e->fts_info == FTS_D && folder_is_cache(e->fts_path);
+		if (is_cache || (e->fts_level > 0 && is_left_out))
 			(void)fts_set(tree, e, FTS_SKIP); /* It fails only for an unknown instruction. */
 		else if (e->fts_info == FTS_F)
 			add_file(&d, e, e->fts_path + strlen(top));

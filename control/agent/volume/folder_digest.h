@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 /*
- * Returns a digest of the names, sizes and first bytes of the files, which is never 0. Times, owners and .git do not count.
- * Of a large tree, only the first files in the order of their names count.
+ * Returns a digest of the names, sizes and first bytes of the files, which is never 0. Times, owners, caches and .git do not
+ * count. Of a large tree, only the first files in the order of their names count.
  */
 uint64_t folder_digest(const char *path);

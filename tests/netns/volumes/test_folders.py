@@ -114,6 +114,29 @@ def test_a_folder_is_listed_and_moves_with_all_its_services(site: Site) -> None:
     assert site.node_of("app") == here and site.sh("app", "cat /d/rows") == ["one", "two"]
 
 
+def test_a_move_takes_code_that_the_target_has_too(site: Site) -> None:
+    code, data = site.folder / "code", site.folder / "rows"
+    for k in 1, 2:
+        site.on_node(k, code).mkdir()
+        site.on_node(k, code / "main").write_text("new")
+    site.deploy(app=service("./rows:/d", "./code:/code"))
+    here = site.node_of("app")
+    there = 3 - here
+    site.sh("app", "echo one >/d/rows; mkdir /code/__pycache__; touch /code/__pycache__/main.pyc")
+    site.on_node(there, data).mkdir(exist_ok=True)
+    wait_for(lambda: len(site.listed()) >= 2, what="both folders in the list")
+
+    task = site.task("app")["ID"]
+    site.on_node(there, code / "main").write_text("old")
+    assert f"other files in {code}, such as {code}/main" in site.ctl("volume", "move", data, f"n{there}", rc=1)
+    site.ctl("volume", "move", "--cancel", data)
+    assert site.task("app")["ID"] == task and site.on_node(there, code / "main").read_text() == "old"
+
+    site.on_node(there, code / "main").write_text("new")
+    site.ctl("volume", "move", data, f"n{there}")
+    assert site.node_of("app") == there and site.sh("app", "cat /d/rows /code/main") == ["one", "new"]
+
+
 def test_a_drain_takes_a_folder_only_along_with_a_volume(site: Site) -> None:
     site.ctl("node", "update", "--availability", "pause", "n1")
     (site.folder / "stack.yml").write_text(json.dumps({"volumes": {"rows": {}}, "services": {

@@ -58,6 +58,9 @@ struct volume_install;
 /* Turns the received copies into volumes, in place of empty ones and of those that a move has left. */
 struct volume_install *agent_move_install(struct agent *a, const char *id, const struct agent_volume *metas, size_t n,
                                           agent_done_fn cb, void *arg);
+/* Fails if agent_move_install would refuse the copies for the files that a folder has at its path. */
+struct volume_install *agent_move_compare(struct agent *a, const char *id, const struct agent_volume *metas, size_t n,
+                                          agent_done_fn cb, void *arg);
 /* Replaces no volume any more, unless it has begun to. Unlike after other cancels, cb is still called. */
 void volume_install_cancel(struct volume_install *in);
 

@@ -53,6 +53,9 @@ enum replace {
 /* Makes each FOLDER/NAME, whose files are on disk, the volume NAME. The volume that it replaces is discarded with folder. */
 struct volume_install *staging_install(struct agent *a, const char *folder, const struct agent_volume *metas, size_t n,
                                        enum replace replace, agent_done_fn cb, void *arg);
+/* Installs nothing, but fails as an install would if a folder has files that its copy lacks. */
+struct volume_install *staging_compare(struct agent *a, const char *folder, const struct agent_volume *metas, size_t n,
+                                       agent_done_fn cb, void *arg);
 /* Call it before a spare tree changes: no later daemon completes an install of this folder that has failed. */
 [[nodiscard]] int staging_forget_renames(const char *folder, struct mesh_err *err);
 

@@ -207,3 +207,10 @@ struct volume_install *agent_move_install(struct agent *a, const char *id, const
 	CLEAN_FREE char *folder = xasprintf("%s/" STAGING_MOVE "%s", a->volumes_dir, id);
 	return staging_install(a, folder, metas, n, REPLACE_LEFT_BY_MOVE, cb, arg);
 }
+
+struct volume_install *agent_move_compare(struct agent *a, const char *id, const struct agent_volume *metas, size_t n,
+                                          agent_done_fn cb, void *arg)
+{
+	CLEAN_FREE char *folder = xasprintf("%s/" STAGING_MOVE "%s", a->volumes_dir, id);
+	return staging_compare(a, folder, metas, n, cb, arg);
+}

@@ -10,8 +10,10 @@
 #include "base/os/log.h"
 #include "control/agent/core/work.h"
 #include "control/agent/volume/folder.h"
+#include "control/agent/volume/folder_compare.h"
 #include "control/agent/volume/folder_list.h"
 #include "control/agent/volume/folder_replace.h"
+#include "control/agent/volume/folder_walk.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/lock.h"
 #include "control/agent/volume/of_plugin.h"
@@ -149,6 +151,14 @@ static int check_existing(struct agent *a, const struct agent_volume *copy, cons
 	return 0;
 }
 
+/* Has the folder's path files that no earlier move has left there? */
+static bool has_own_files(const char *dir, const struct agent_volume *copy)
+{
+	SCH_LOCAL(wire_volume, found);
+	bool left_by_move = volume_find(dir, copy->name, &found) && found.stamp.role == COPY_MOVED;
+	return !left_by_move && !folder_is_empty(copy->path);
+}
+
 /* A folder may have files although it is no volume of this node. */
 static int check_folder(struct agent *a, const struct agent_volume *copy, enum replace replace, struct mesh_err *err)
 {
@@ -166,20 +176,20 @@ static int check_folder(struct agent *a, const struct agent_volume *copy, enum r
 		                 "a part of folder %s is in use by the running container %s: stop that first",
 		                 copy->path, t->name);
 
-	SCH_LOCAL(wire_volume, found);
 	bool empty = folder_is_empty(copy->path);
-	bool left_by_move = volume_find(a->volumes_dir, copy->name, &found) && found.stamp.role == COPY_MOVED;
-	if (is_from_another_node(replace) && !empty && !left_by_move)
+	if (replace == REPLACE_NONE && !empty)
+		return mesh_fail(err, MESH_E_CONFLICT, "folder %s has files: --force replaces all of them", copy->path);
+	if (!is_from_another_node(replace))
+		return 0;
+
+	/* The files may be another checkout of the same code. compare_folders decides that when the copy is there. */
+	bool has_own = has_own_files(a->volumes_dir, copy);
+	if (has_own && copy->proof.written && folder_has_files(copy->path))
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "the node has other files in %s. Move them away there, or go on with them: meshctl "
 		                 "volume use %s NODE",
 		                 copy->path, copy->path);
-	if (is_from_another_node(replace))
-		return check_left_by_move(a, copy, empty, err);
-
-	if (replace == REPLACE_NONE && !empty)
-		return mesh_fail(err, MESH_E_CONFLICT, "folder %s has files: --force replaces all of them", copy->path);
-	return 0;
+	return check_left_by_move(a, copy, empty || has_own, err);
 }
 
 int staging_may_install(struct agent *a, const struct agent_volume *copy, enum replace replace, struct mesh_err *err)
@@ -327,6 +337,28 @@ int staging_forget_renames(const char *folder, struct mesh_err *err)
 	return 0;
 }
 
+/* A move replaces a folder's own files only by the same ones. */
+static int compare_folders(struct volume_install *in)
+{
+	const char *dir = agent_of(&in->w)->volumes_dir;
+
+	LIST_EACH(&in->volumes.make, const struct agent_volume, v) {
+		if (!v->path || !has_own_files(dir, v))
+			continue;
+
+		CLEAN_FREE char *work = work_path(in->folder, v);
+		CLEAN_FREE char *tree = xasprintf("%s/" VOLUME_TREE, work);
+		CLEAN_FREE char *other = folder_find_other(v->path, tree);
+		if (other)
+			return mesh_fail(
+				&in->err, MESH_E_CONFLICT,
+				"the node has other files in %s, such as %s. Make them the same on both nodes, or "
+				"move them away there",
+				v->path, other);
+	}
+	return 0;
+}
+
 static void prepare_run(struct work *w)
 {
 	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
@@ -340,6 +372,11 @@ static void prepare_run(struct work *w)
 			in->creates = true;
 	}
 	volume_lock(in->locked.v, in->locked.n);
+
+	if (is_from_another_node(in->replace))
+		in->rc = compare_folders(in);
+	if (in->rc)
+		return;
 
 	LIST_EACH(&in->volumes.make, struct agent_volume, v) {
 		if (!is_from_another_node(in->replace))
@@ -417,9 +454,17 @@ static void sync_run(struct work *w)
 	}
 }
 
+static void call_back_and_free(struct volume_install *in)
+{
+	in->cb(in->arg, in->rc, &in->err);
+	volume_needs_clear(&in->volumes);
+	free(in->folder);
+	free(in);
+}
+
 static void install_end(struct work *w, int status)
 {
-	CLEAN_FREE struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
+	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
 	if (status)
 		in->rc = work_fail(&in->err, status, "syncing the volumes");
 
@@ -427,10 +472,7 @@ static void install_end(struct work *w, int status)
 		staging_discard(agent_of(w), in->folder);
 	if (!in->rc && in->creates)
 		volumes_made(agent_of(w), &in->volumes);
-
-	in->cb(in->arg, in->rc, &in->err);
-	volume_needs_clear(&in->volumes);
-	free(in->folder);
+	call_back_and_free(in);
 }
 
 /* No container starts between the checks and the renames, because both are in one turn of the loop. */
@@ -469,17 +511,46 @@ static void prepare_done(struct work *w, int status)
 		work_group_start(&agent_of(w)->work, w, WORK_DISK, sync_run, install_end);
 }
 
-struct volume_install *staging_install(struct agent *a, const char *folder, const struct agent_volume *metas, size_t n,
-                                       enum replace replace, agent_done_fn cb, void *arg)
+static struct volume_install *install_new(const char *folder, const struct agent_volume *metas, size_t n,
+                                          agent_done_fn cb, void *arg)
 {
 	struct volume_install *in = XNEW(struct volume_install);
-	*in = (struct volume_install){ .folder = xstrdup(folder), .replace = replace, .cb = cb, .arg = arg };
+	*in = (struct volume_install){ .folder = xstrdup(folder), .cb = cb, .arg = arg };
 	for (size_t i = 0; i < n; i++) {
 		struct agent_volume *v = LIST_ADD(&in->volumes.make);
 		sch_copy(&agent_volume_schema, v, &metas[i]);
 	}
+	return in;
+}
 
+struct volume_install *staging_install(struct agent *a, const char *folder, const struct agent_volume *metas, size_t n,
+                                       enum replace replace, agent_done_fn cb, void *arg)
+{
+	struct volume_install *in = install_new(folder, metas, n, cb, arg);
+	in->replace = replace;
 	work_group_start(&a->work, &in->w, WORK_DISK, prepare_run, prepare_done);
+	return in;
+}
+
+static void compare_run(struct work *w)
+{
+	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
+	in->rc = compare_folders(in);
+}
+
+static void compare_done(struct work *w, int status)
+{
+	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
+	if (status)
+		in->rc = work_fail(&in->err, status, "comparing the folders");
+	call_back_and_free(in);
+}
+
+struct volume_install *staging_compare(struct agent *a, const char *folder, const struct agent_volume *metas, size_t n,
+                                       agent_done_fn cb, void *arg)
+{
+	struct volume_install *in = install_new(folder, metas, n, cb, arg);
+	work_group_start(&a->work, &in->w, WORK_DISK, compare_run, compare_done);
 	return in;
 }
 

@@ -217,6 +217,10 @@ static void next_volume(struct receiver *r)
 	} else if (r->order.last) {
 		r->state = INSTALLING;
 		r->install = agent_move_install(r->t->env.agent, r->order.id, r->metas.v, r->metas.n, on_installed, r);
+	} else if (r->order.paths.n) {
+		/* What would stop the last pass stops this one, while the tasks still run. */
+		r->state = INSTALLING;
+		r->install = agent_move_compare(r->t->env.agent, r->order.id, r->metas.v, r->metas.n, on_installed, r);
 	} else {
 		succeed(r);
 	}
