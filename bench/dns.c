@@ -41,7 +41,8 @@
 #define QUERIES 60000
 #define ROUNDS_MAX 15
 
-#define AFTER_DEATH 100 /* lookups after the first one */
+#define BEFORE_DEATH 100
+#define AFTER_DEATH 10 /* lookups after the first one */
 
 enum question { SERVICE, TASK_LIST, MISS, FORWARDED, QUESTION_MAX };
 static const char *const question_names[] = { "service name", "tasks.<service>, 5 addresses", "unknown name",
@@ -515,7 +516,7 @@ static void lose_first_upstream(struct server *s, int r)
 	poll(NULL, 0, 300);
 	start(s);
 	need(s->pid > 0, s->name);
-	look_up(s, AFTER_DEATH);
+	look_up(s, BEFORE_DEATH);
 
 	kill(upstream_pids[0], SIGSTOP);
 	waitpid(upstream_pids[0], NULL, WUNTRACED);

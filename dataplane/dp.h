@@ -279,6 +279,7 @@ struct dp_attach {
 	SCH_LIST(struct dp_attach_lan) lans;
 	SCH_LIST(struct dp_host_publish) host_ports;
 	struct str_list nameservers; /* forwarders instead of the host's, may be empty */
+	struct str_list dns_options; /* its own options for resolv.conf */
 	struct str_map links;        /* further names for this task alone: alias, name on the network */
 	bool publishes;              /* ports of this node lead to it, which are to be open on IPv6 too */
 	bool shared;                 /* other tasks may have interfaces in the same namespace */

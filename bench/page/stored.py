@@ -232,7 +232,7 @@ def names() -> list[Comparison]:
             beside("CPU time for an unknown name", "Knot", "cpu_us", "us", "unknown name"),
             beside("CPU time for a forwarded query", "Unbound", "cpu_us", "us", "forwarded name"),
             beside("the first lookup after the first of two name servers has died", "Unbound", "first_ms", "ms"),
-            beside("the mean of the next hundred lookups", "Unbound", "next_ms", "ms")]
+            beside("the mean of the next ten lookups", "Unbound", "next_ms", "ms")]
 
 
 def lost_lookups() -> dict[str, list[Figure]]:

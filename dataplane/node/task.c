@@ -19,6 +19,7 @@ void dp_attach_free(struct dp_attach *a)
 	free(a->lans.v);
 	free(a->host_ports.v);
 	strs_clear(&a->nameservers);
+	strs_clear(&a->dns_options);
 	smap_clear(&a->links);
 	free(a);
 }

@@ -2,6 +2,7 @@
 """A name server in a thread of the test, whose answers the test can change at any time."""
 import socket
 import struct
+import time
 from collections.abc import Sequence
 from ipaddress import ip_address
 
@@ -53,6 +54,7 @@ class NameServer:
         self.clients: list[str] = []
         self.silent = False
         self.only: str | None = None  # It is silent for all other names.
+        self.delay_s = 0.0
         self.ttl = 0
         self.udp, self.tcp = place.socket(kind=socket.SOCK_DGRAM), place.socket()
         for s in self.udp, self.tcp:
@@ -87,6 +89,7 @@ class NameServer:
         query, client = self.udp.recvfrom(4096)
         self.clients.append(client[0])
         if not self.silent and (not self.only or query[12:].lower().startswith(wire(self.only))):
+            time.sleep(self.delay_s)
             self.udp.sendto(self.answer(query, UDP_MAX), client)
 
     def on_connection(self) -> None:

@@ -689,8 +689,10 @@ void network_attach(struct network *n, const struct md_task *t, int pid, int udp
 	if (!a->internal)
 		a->egress = md_egress_of(&t->service_labels);
 	const struct md_container_spec *c = t->spec.container;
-	for (size_t i = 0; c && c->dns && i < c->dns->nameservers.n; i++)
-		strs_add(&a->nameservers, c->dns->nameservers.v[i]);
+	if (c && c->dns) {
+		strs_add_all(&a->nameservers, &c->dns->nameservers);
+		strs_add_all(&a->dns_options, &c->dns->options);
+	}
 	for (size_t i = 0; i < t->spec.networks.n; i++)
 		for (size_t k = 0; k < t->spec.networks.v[i].links.n; k++)
 			add_link(&a->links, t->spec.networks.v[i].links.v[k]);

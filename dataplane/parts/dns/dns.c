@@ -4,6 +4,7 @@
 #define HEADER 12
 #define FLAG_QR 0x8000
 #define FLAG_OPCODE 0x7800
+#define FLAG_AA 0x0400
 #define FLAG_TC 0x0200
 #define FLAG_RD 0x0100
 #define FLAG_RA 0x0080
@@ -391,6 +392,9 @@ int dns_response_parse(const uint8_t *msg, size_t n, const struct dns_query *q, 
 		if (ttl < r->ttl)
 			r->ttl = ttl;
 	}
+	bool knows = dns_get16(msg + 2) & (FLAG_AA | FLAG_RA);
+	r->lame = r->rcode == DNS_NOERROR && !r->truncated && !knows && !answers && !r->additional;
+
 	bool negative = r->rcode == DNS_NXDOMAIN || !found;
 	r->cacheable = fits && !r->truncated && r->ttl > 0 && (r->rcode == DNS_NOERROR || r->rcode == DNS_NXDOMAIN) &&
 	               (!negative || soa_seen);

@@ -65,6 +65,7 @@ struct dns_response {
 	uint16_t id;
 	int rcode;
 	bool truncated, cacheable;
+	bool lame;                       /* It is empty, from a server that is neither authoritative nor recursive. */
 	size_t len;                      /* up to its OPT record; 12: nothing but its code and truncated is of use */
 	uint16_t additional;             /* records before that one */
 	uint32_t ttl;                    /* the smallest; for a negative answer from its SOA */

@@ -66,6 +66,7 @@ void dns_unknowns_copy(const struct dns_unknowns *shared, bool (*is_known)(void 
 struct dns_servers {
 	uint64_t scope; /* keeps cached answers of different resolvers apart */
 	uint64_t n;
+	uint64_t timeout_s;               /* as in dns_upstreams */
 	uint64_t keys[DNS_UPSTREAMS_MAX]; /* of their tallies */
 };
 struct dns_order_host {

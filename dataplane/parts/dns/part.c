@@ -159,7 +159,9 @@ static int resolver_sockets(struct dns_part *self, const struct dp_attach *a, in
 
 static struct dns_task task_of(const struct dp_attach *a)
 {
-	return (struct dns_task){ a->task, a->service, &a->nameservers, &a->links, .internal = a->internal };
+	return (struct dns_task){
+		a->task, a->service, &a->nameservers, &a->links, .internal = a->internal, .options = &a->dns_options
+	};
 }
 
 static void add_network(struct dns_task *task, const network_id *network)

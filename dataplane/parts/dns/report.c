@@ -22,15 +22,13 @@ static int64_t age_of(int64_t at, int64_t now)
 	return at > 0 ? MAX(now - at, 1) : 0;
 }
 
-/* A server that is down only for a late probe may just be far away. */
 static void put_servers(const struct dns_server *s, const char *caller, const struct dns_upstreams *all, int64_t now,
                         struct name_servers *out)
 {
 	for (const struct dns_upstream *u = all->v; u < all->v + all->n; u++) {
 		const struct dns_server_tally t = dns_server_tally_get(&s->shared->tallies, dns_server_key(caller, u));
-		*LIST_ADD(out) =
-			(struct name_server){ dns_upstream_text(u), t.answers, t.losses, age_of(t.needed_at, now),
-			                      t.lost_at > t.answered_at ? age_of(t.down_since, now) : 0 };
+		*LIST_ADD(out) = (struct name_server){ dns_upstream_text(u), t.answers, t.losses,
+			                               age_of(t.needed_at, now), age_of(t.down_since, now) };
 	}
 }
 

@@ -207,12 +207,16 @@ static struct served *take_sockets(struct dns_server *s, const char *task, int u
 }
 
 /* A task whose server is the resolver would ask itself. */
-static void set_servers(struct served *t, const struct str_list *nameservers)
+static void set_servers(struct served *t, const struct dns_task *task)
 {
 	t->own.n = 0;
-	for (size_t i = 0; nameservers && i < nameservers->n; i++)
-		if (!streq(nameservers->v[i], "127.0.0.11"))
-			dns_upstreams_add(&t->own, nameservers->v[i]);
+	for (size_t i = 0; task->nameservers && i < task->nameservers->n; i++)
+		if (!streq(task->nameservers->v[i], "127.0.0.11"))
+			dns_upstreams_add(&t->own, task->nameservers->v[i]);
+
+	t->own.timeout_s = 0;
+	for (size_t i = 0; task->options && i < task->options->n; i++)
+		dns_upstreams_take_options(&t->own, task->options->v[i]);
 	dns_upstreams_locate(&t->own);
 }
 
@@ -233,7 +237,7 @@ static void describe(struct served *t, const struct dns_task *task)
 	t->service = task->service;
 	t->internal = task->internal;
 	t->networks.len = t->links.len = 0;
-	set_servers(t, task->nameservers);
+	set_servers(t, task);
 	for (size_t i = 0; i < task->n_networks; i++)
 		vec_push(&t->networks, task->networks[i]);
 	for (size_t i = 0; task->links && i < task->links->n; i++) {

@@ -42,8 +42,9 @@ struct dns_task {
 	const struct str_map *links; /* alias "db" means name "web" for this task alone; lower case; may be NULL */
 	network_id networks[DNS_NETWORKS_MAX]; /* in the order of its interfaces; their zones may come later */
 	size_t n_networks;
-	bool internal; /* as in dp_attach */
-	pid_t pid;     /* This process keeps the sockets for the next daemon. It is 0 if none does. */
+	const struct str_list *options; /* "timeout:1"; may be NULL */
+	bool internal;                  /* as in dp_attach */
+	pid_t pid;                      /* This process keeps the sockets for the next daemon. It is 0 if none does. */
 };
 /* Serves a task, or changes one that is served. Takes both sockets; -1 keeps those that it has. */
 void dns_server_set_task(struct dns_server *s, const struct dns_task *task, int udp, int tcp);

@@ -75,7 +75,7 @@ struct supervisor {
 /* A task can forge the answers that come through its own network, so those are cached apart. t is NULL for the node's servers. */
 static struct dns_servers servers_of(const struct dns_upstreams *u, const char *caller, const struct served *t)
 {
-	struct dns_servers out = { .n = u->n };
+	struct dns_servers out = { .n = u->n, .timeout_s = u->timeout_s };
 	for (size_t i = 0; i < u->n; i++) {
 		out.keys[i] = dns_server_key(caller, &u->v[i]);
 		out.scope = out.scope * 31 + out.keys[i] + u->v[i].ifindex;
@@ -90,12 +90,12 @@ static void read_resolv_conf(struct supervisor *v)
 {
 	CLEAN_BUF struct buf text = { 0 };
 	struct dns_upstreams *host = &v->s->host;
-	uint64_t before = servers_of(host, "", NULL).scope;
+	const struct dns_servers before = servers_of(host, "", NULL);
 	int rc = fs_read(v->s->config.resolv_conf, RESOLV_CONF_MAX, &text, NULL);
 	if (!rc || rc == -ENOENT)
 		dns_resolv_conf_parse(buf_str(&text), host);
 	dns_upstreams_find_links(host);
-	v->run.host_due |= servers_of(host, "", NULL).scope != before;
+	v->run.host_due |= servers_of(host, "", NULL).scope != before.scope || host->timeout_s != before.timeout_s;
 }
 
 /* Returns a file in memory, or -1. */

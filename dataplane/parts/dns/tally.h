@@ -31,10 +31,11 @@ struct dns_lookups_tally {
 struct dns_server_tally {
 	struct dns_tally head;
 	uint64_t answers, losses; /* A loss is a try that has ended without an answer. */
-	int64_t answered_at, lost_at, probed_at;
-	int64_t needed_at;  /* A lookup of an outside host had it among its servers. */
-	int64_t down_since; /* It is 0 while the server is asked in its turn. */
-	uint64_t is_far;    /* It has answered its last probe late, and nothing in time since. */
+	int64_t answered_at;
+	int64_t listened_at; /* The last try without a client began then. */
+	int64_t needed_at;   /* A lookup of an outside host had it among its servers. */
+	int64_t down_since;  /* It is 0 while the server gets its whole time. */
+	int64_t slowest_ns;  /* Its slowest answer of late has taken so long. */
 };
 
 struct dns_tallies {

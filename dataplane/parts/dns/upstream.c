@@ -3,8 +3,11 @@
 
 #include "dataplane/parts/dns/dns.h"
 #include <netinet/in.h>
+#include <sys/param.h>
 
 #include "base/core/buf.h"
+
+#define TIMEOUT_MAX_S 30 /* resolv.conf(5) has this limit. */
 
 /* Returns the end of the link's name, or NULL. */
 static const char *parse_link(const char *text, struct dns_upstream *out)
@@ -80,6 +83,19 @@ void dns_upstreams_add(struct dns_upstreams *u, const char *text)
 		u->n++;
 }
 
+void dns_upstreams_take_options(struct dns_upstreams *u, const char *line)
+{
+	static const char name[] = "timeout:";
+
+	for (const char *word = line; *word && *word != '\n'; word += strspn(word, " \t")) {
+		if (starts_with(word, name)) {
+			long seconds = strtol(word + strlen(name), NULL, 10);
+			u->timeout_s = (unsigned)MIN(MAX(seconds, 1), TIMEOUT_MAX_S);
+		}
+		word += strcspn(word, " \t\n");
+	}
+}
+
 static void parse_line(const char *line, size_t n, struct dns_upstreams *out)
 {
 	static const char word[] = "nameserver";
@@ -102,9 +118,13 @@ static void parse_line(const char *line, size_t n, struct dns_upstreams *out)
 void dns_resolv_conf_parse(const char *text, struct dns_upstreams *out)
 {
 	out->n = 0;
+	out->timeout_s = 0;
 	while (*text) {
 		size_t n = strcspn(text, "\n");
-		parse_line(text, n, out);
+		if (starts_with(text, "options ") || starts_with(text, "options\t"))
+			dns_upstreams_take_options(out, text);
+		else
+			parse_line(text, n, out);
 		text += n + (text[n] == '\n');
 	}
 	if (!out->n)

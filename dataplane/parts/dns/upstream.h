@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: which servers to ask: text forms of addresses, and the nameserver lines of resolv.conf. Pure. */
+/* Role: which servers to ask: text forms of addresses, and what resolv.conf says of them. Pure. */
 #pragma once
 
 #include <net/if.h>
@@ -21,6 +21,7 @@ struct dns_upstream {
 struct dns_upstreams {
 	struct dns_upstream v[DNS_UPSTREAMS_MAX];
 	size_t n;
+	unsigned timeout_s; /* The option "timeout" gives each server so long. It is 0 without that option. */
 };
 
 /* "10.1.1.1", "10.1.1.1#5353" or "fe80::1%eth0". */
@@ -30,5 +31,7 @@ char *dns_upstream_text(const struct dns_upstream *u);
 socklen_t dns_upstream_sockaddr(const struct dns_upstream *u, struct sockaddr_storage *ss);
 /* Appends while there is room. It ignores what is no address. */
 void dns_upstreams_add(struct dns_upstreams *u, const char *text);
-/* Reads the nameserver lines of a resolv.conf. Without a valid one the server is 127.0.0.1, as for the C library. */
+/* Reads one line of options, such as "ndots:2 timeout:1". */
+void dns_upstreams_take_options(struct dns_upstreams *u, const char *line);
+/* Reads the name servers and options of a resolv.conf. Without a valid address the server is 127.0.0.1, as for the C library. */
 void dns_resolv_conf_parse(const char *text, struct dns_upstreams *out);

@@ -64,7 +64,7 @@ def site() -> Iterator[Site]:
     with Network() as network:
         n1, _, client = network.lan(1)
         client.ip(f"addr add {SECOND}/24 dev eth0")
-        (network.folder / "resolv.conf").write_text(f"search old.test\ndomain pay.test\nnameserver {FIRST}\nnameserver {SECOND}\n")
+        (network.folder / "resolv.conf").write_text(f"search old.test\ndomain pay.test\nnameserver {FIRST}\nnameserver {SECOND}\noptions timeout:2\n")
         cluster = network.cluster({n1: N1})
         cluster.overlay("net")
         yield Site(cluster, n1, knowing(NameServer(client, FIRST)), knowing(NameServer(client, SECOND)), cluster.service("app", n1, "--network", "net"))
@@ -122,15 +122,18 @@ def test_the_nodes_loopback_stands_in_for_the_tasks_only_without_a_vpn(site: Sit
 
 
 def test_a_server_that_knows_only_private_names_is_still_asked_for_them(site: Site) -> None:
-    """The first server has lost its uplink, so it answers nothing else."""
+    """The first server has lost its uplink, so it answers nothing else. The second has two public addresses for the private name."""
     site.first.addresses["db.corp.test"] = [OUTSIDE]
-    site.first.only = "db.corp.test"
+    site.second.addresses["db.corp.test"] = ["198.51.100.2", "198.51.100.3"]
+    site.first.only, site.first.delay_s = "db.corp.test", 0.7
     try:
-        for _ in range(3):
+        assert ask(site.app, "db.corp.test") == 1
+        site.first.delay_s = 0
+        for _ in range(2):
             assert ask(site.app, "api.pay.test") == ask(site.app, "db.corp.test") == 1
         assert code(site.app, "nobody.corp.test") == NXDOMAIN
     finally:
-        site.first.only = None
+        site.first.only, site.first.delay_s = None, 0
     assert ask(site.app, "db.corp.test") == 1
 
 

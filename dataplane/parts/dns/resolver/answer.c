@@ -61,7 +61,7 @@ static size_t answer_from_cache(struct resolver *s, const struct task *t, const 
                                 int64_t now)
 {
 	struct dns_given *given;
-	size_t n = dns_cache_get(s->cache, q, dns_health_scope(s, dns_servers_of(s, t)), now / NS_PER_SEC, out, &given);
+	size_t n = dns_cache_get(s->cache, q, dns_servers_of(s, t)->scope, now / NS_PER_SEC, out, &given);
 	if (!n)
 		return 0;
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Asks the upstream servers, one at a time. */
 #include <errno.h>
+#include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/param.h>
 #include <sys/socket.h>
@@ -8,7 +9,7 @@
 #include "base/core/mem.h"
 #include "dataplane/parts/dns/resolver/internal.h"
 
-#define TRY_NS (2 * NS_PER_SEC)
+#define STAND_IN_TTL_S 2 /* An answer in place of a server that is down is cached so long at most. */
 
 /* ---- the list of tries ---- */
 
@@ -16,8 +17,6 @@ static void fwd_unlink(struct resolver *s, struct fwd *f)
 {
 	if (s->unasked == f)
 		s->unasked = f->next;
-	if (s->timely == f)
-		s->timely = f->next;
 	if (f->awaits)
 		*TAKE(f->awaits) = NULL;
 	*(f->prev ? &f->prev->next : &s->fwd_head) = f->next;
@@ -33,8 +32,15 @@ static void fwd_append(struct resolver *s, struct fwd *f)
 	s->fwd_tail = f;
 	if (!s->unasked)
 		s->unasked = f;
-	if (!s->timely)
-		s->timely = f;
+}
+
+/* The try has its socket already, so it goes before those that need one. */
+static void fwd_prepend(struct resolver *s, struct fwd *f)
+{
+	f->prev = NULL;
+	f->next = s->fwd_head;
+	*(s->fwd_head ? &s->fwd_head->prev : &s->fwd_tail) = f;
+	s->fwd_head = f;
 }
 
 static struct fwd *fwd_new(struct resolver *s, struct task *t, const uint8_t *msg, const struct dns_query *q)
@@ -60,7 +66,6 @@ void dns_fwd_free(struct resolver *s, struct fwd *f)
 	s->n_forwards--;
 	buf_fini(&f->in);
 	buf_fini(&f->truncated);
-	buf_fini(&f->denial);
 	free(f);
 }
 
@@ -111,52 +116,57 @@ static void fwd_fail(struct resolver *s, struct fwd *f, int64_t now)
 
 /* ---- tries ---- */
 
+/* glibc's arc4random_buf is a call of getrandom. */
+static uint16_t next_id(struct resolver *s)
+{
+	if (!s->ids_left) {
+		arc4random_buf(s->ids, sizeof(s->ids));
+		s->ids_left = ARRAY_SIZE(s->ids);
+	}
+	return s->ids[--s->ids_left];
+}
+
 static void fwd_try(struct resolver *s, struct fwd *f, unsigned server, int64_t now)
 {
 	f->server = server;
 	f->tcp = f->conn || f->truncated.len;
-	f->id = (uint16_t)mesh_rng_next(&s->rng);
+	f->id = next_id(s);
 	dns_put16(f->msg, f->id);
 	f->sent = 0;
 	buf_clear(&f->in);
 	dns_src_close(s, &f->src);
 	fwd_unlink(s, f);
-	f->began = now;
+	f->due = now + dns_health_whole_time(s, f->task);
 	fwd_append(s, f);
 }
 
 /* Begins the try at the next server, or ends the question when there have been enough. */
 static void fwd_next(struct resolver *s, struct fwd *f, int64_t now)
 {
-	const struct buf *kept = f->truncated.len ? &f->truncated : &f->denial;
-
-	if (f->is_probe) {
+	if (f->only_listens) {
 		fwd_finish(s, f);
-	} else if (kept->len) {
-		memcpy(answer, kept->data, kept->len);
-		fwd_answer(s, f, answer, kept->len, true, now);
+	} else if (f->truncated.len) {
+		memcpy(answer, f->truncated.data, f->truncated.len);
+		fwd_answer(s, f, answer, f->truncated.len, true, now);
 	} else if (f->tries >= MAX(f->servers.n, 2)) {
 		fwd_fail(s, f, now);
 	} else {
-		unsigned server = dns_health_choose(s, &f->servers, f->asked);
+		unsigned server = f->tries % (unsigned)f->servers.n;
 		f->tries++;
-		f->asked |= 1u << server;
 		fwd_try(s, f, server, now);
 	}
 }
 
-/* It asks for the name servers of the root, which a server has in its cache unless it only forwards. */
+/* Asks for the name servers of the root, because the client's name may be a private one. */
 static void probe(struct resolver *s, const struct fwd *of, unsigned server, int64_t now)
 {
 	static const uint8_t question[] = { 0, 0, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 2, 0, 1 };
 	struct dns_query q;
-	if (!dns_health_claim_probe(dns_health(s, &of->servers, server, now), now) ||
-	    dns_query_parse(question, sizeof(question), &q))
+	if (dns_query_parse(question, sizeof(question), &q))
 		return;
 
 	struct fwd *f = fwd_new(s, of->task, question, &q);
-	f->is_probe = true;
-	f->servers = of->servers;
+	f->only_listens = true;
 	fwd_try(s, f, server, now);
 }
 
@@ -174,17 +184,13 @@ void dns_fwd_start(struct resolver *s, struct task *t, struct conn *c, const str
 		struct dns_server_tally *h = dns_health(s, &f->servers, i, now);
 		if (dns_asks_outside_host(q))
 			h->needed_at = now;
-		if (i != f->server && h->down_since)
+		/* No question reaches a later server while the first one answers, so only a probe shows that it is back. */
+		if (i && h->down_since && dns_health_claim_listener(h, now))
 			probe(s, f, i, now);
 	}
 }
 
-static bool has_other_server(const struct resolver *s, const struct fwd *f)
-{
-	return dns_health_next_up(s, &f->servers, f->asked) >= 0;
-}
-
-/* The questions that wait for the server of f go on to another one. */
+/* The questions that wait for the server of f get less time. */
 static void mark_down(struct resolver *s, const struct fwd *f, int64_t now)
 {
 	struct dns_server_tally *h = dns_health(s, &f->servers, f->server, now);
@@ -193,25 +199,20 @@ static void mark_down(struct resolver *s, const struct fwd *f, int64_t now)
 		return;
 
 	h->down_since = now;
-	for (struct fwd *other = s->fwd_head, *next; other; other = next) {
-		next = other->next;
-		bool waits = other != f && !has_ended(other) && other->servers.keys[other->server] == key;
-		if (waits && !other->is_probe && !other->denial.len && has_other_server(s, other))
-			fwd_next(s, other, now);
-	}
+	for (struct fwd *other = s->fwd_head; other; other = other->next)
+		if (other->src.fd >= 0 && other->servers.keys[other->server] == key)
+			other->due = other->sent_at + dns_health_patience(s, other);
 }
 
 static void note_loss(struct resolver *s, const struct fwd *f, int64_t now)
 {
-	struct dns_server_tally *h = dns_health(s, &f->servers, f->server, now);
-	h->losses += !f->is_probe;
-	h->lost_at = now;
+	if (!f->only_listens)
+		dns_health(s, &f->servers, f->server, now)->losses++;
 }
 
 /* The server's port is closed, or there is no way to it. A server may do without TCP. */
 static void fwd_refused(struct resolver *s, struct fwd *f, int64_t now)
 {
-	f->heard |= 1u << f->server;
 	if (!f->tcp) {
 		note_loss(s, f, now);
 		mark_down(s, f, now);
@@ -277,6 +278,7 @@ static void take_batch(struct resolver *s, uint32_t opened, const int *fds, int6
 		}
 		f->src.fd = TAKE_FD(fd);
 		f->sent_at = now;
+		f->due = now + dns_health_patience(s, f);
 		f->left = true;
 		dns_watch(s, &f->src, f->tcp ? EPOLLOUT : EPOLLIN, EPOLL_CTL_ADD);
 	}
@@ -300,11 +302,12 @@ void dns_fwd_take_sockets(struct resolver *s, int64_t now)
 /* ---- answers ---- */
 
 /*
- * After an error code, asks the same server without an OPT record, or the next one, as the C library does (res_send).
- * False: the code is the answer.
+ * After an error code, asks the same server without an OPT record. After that or a lame answer, asks the next one, as the C
+ * library does (res_send). False: this is the answer.
  */
-static bool fwd_again(struct resolver *s, struct fwd *f, int rcode, int64_t now)
+static bool fwd_again(struct resolver *s, struct fwd *f, const struct dns_response *r, int64_t now)
 {
+	int rcode = r->rcode;
 	if (f->edns && (rcode == DNS_FORMERR || rcode == DNS_NOTIMP || rcode == DNS_BADVERS)) {
 		f->edns = false;
 		f->len = dns_ask_build(f->msg, &f->q, false, f->msg);
@@ -312,18 +315,27 @@ static bool fwd_again(struct resolver *s, struct fwd *f, int rcode, int64_t now)
 		return true;
 	}
 
-	bool failed = rcode == DNS_SERVFAIL || rcode == DNS_NOTIMP || rcode == DNS_REFUSED;
-	if (!failed || !(f->truncated.len || f->denial.len || has_other_server(s, f)))
+	bool failed = rcode == DNS_SERVFAIL || rcode == DNS_NOTIMP || rcode == DNS_REFUSED || r->lame;
+	bool has_next = f->tries < f->servers.n;
+	if (!failed || !(f->truncated.len || has_next))
 		return false;
+
+	if (rcode != DNS_SERVFAIL)
+		f->declined++;
 	fwd_next(s, f, now);
 	return true;
 }
 
-/* The server that f has skipped may know a private name that a later one denies. Returns -1 if there is none. */
-static int skipped_server(const struct fwd *f)
+/* An earlier server that was silent or has failed may give another answer the next time. */
+static void cache_answer(struct resolver *s, const struct fwd *f, struct dns_response r, size_t n, int64_t now)
 {
-	unsigned first = (unsigned)__builtin_ctz(~f->heard);
-	return first < f->server && !f->denial.len ? (int)first : -1;
+	bool stands_in = f->server > f->declined;
+	if (stands_in && !dns_health_earlier_stay_down(s, f, now))
+		return;
+
+	if (stands_in)
+		r.ttl = MIN(r.ttl, STAND_IN_TTL_S);
+	dns_cache_put(s->cache, &f->q, f->servers.scope, answer, n, &r, now / NS_PER_SEC);
 }
 
 /*
@@ -337,32 +349,23 @@ static bool fwd_take(struct resolver *s, struct fwd *f, const uint8_t *msg, size
 		return false;
 
 	dns_health_answered(s, f, now);
-	f->heard |= 1u << f->server;
-	if (f->is_probe)
+	if (f->only_listens)
 		fwd_finish(s, f);
-	if (f->is_probe || fwd_again(s, f, r.rcode, now))
+	if (f->only_listens || fwd_again(s, f, &r, now))
 		return true;
-
-	int skipped = r.rcode == DNS_NXDOMAIN ? skipped_server(f) : -1;
 
 	if (r.len > 12) {
 		n = r.len;
 		memcpy(answer, msg, n);
 		dns_put16(answer + 10, r.additional);
-		if (skipped < 0)
-			dns_cache_put(s->cache, &f->q, dns_health_scope(s, &f->servers), answer, n, &r,
-			              now / NS_PER_SEC);
+		cache_answer(s, f, r, n, now);
 	} else {
 		n = put_code(f, r.rcode);
 		answer[2] |= r.truncated ? 0x02 : 0;
 	}
 
-	if (skipped >= 0) {
-		buf_clear(&f->truncated);
-		buf_put(&f->denial, answer, n);
-		fwd_try(s, f, (unsigned)skipped, now);
-	} else if (r.truncated &&
-	           !f->tcp) { /* The client may have more room than the way from the server, or no TCP. */
+	/* The client may have more room than the way from the server, or no TCP. */
+	if (r.truncated && !f->tcp) {
 		buf_put(&f->truncated, answer, n);
 		fwd_try(s, f, f->server, now);
 	} else {
@@ -443,68 +446,64 @@ void dns_fwd_on_event(struct resolver *s, struct fwd *f, uint32_t events, int64_
 
 /* ---- time ---- */
 
-/* A server that has answered anything since the try began is only slow with this name. */
-static void doubt_server(struct resolver *s, struct fwd *f, int64_t now)
+/* Keeps the socket of a try that ends early, because only a late answer shows that its server is slow and not down. */
+static void listen_on(struct resolver *s, struct fwd *of, int64_t now)
 {
-	if (dns_health(s, &f->servers, f->server, now)->answered_at >= f->sent_at)
+	if (of->tcp || !dns_health_claim_listener(dns_health(s, &of->servers, of->server, now), now))
 		return;
 
-	if (f->is_probe)
-		mark_down(s, f, now);
-	else
-		probe(s, f, f->server, now);
+	struct fwd *f = XNEW(struct fwd);
+	*f = (struct fwd){ .src = { SRC_FWD, TAKE_FD(of->src.fd) },
+		           .task = of->task,
+		           .only_listens = true,
+		           .q = of->q,
+		           .servers = of->servers,
+		           .server = of->server,
+		           .id = of->id,
+		           .sent_at = of->sent_at,
+		           .due = of->sent_at + dns_health_whole_time(s, of->task) };
+	f->task->n_forwards++;
+	s->n_forwards++;
+	fwd_prepend(s, f);
+	dns_watch(s, &f->src, EPOLLIN, EPOLL_CTL_MOD);
 }
 
-/*
- * A try that has waited for the opener says nothing about its server yet. A denial waits only this long for a server that has
- * been down for longer than a try.
- */
-static void fwd_late(struct resolver *s, struct fwd *f, int64_t now)
-{
-	const struct dns_server_tally *h = dns_health(s, &f->servers, f->server, now);
-	bool has_had_time = f->src.fd >= 0 && now - f->sent_at >= LATE_NS / 2;
-	if (!has_had_time || h->is_far)
-		return;
-
-	if (f->denial.len && h->down_since && now - h->down_since >= TRY_NS)
-		fwd_next(s, f, now);
-	else
-		doubt_server(s, f, now);
-}
-
+/* A try that has waited for the opener says nothing about its server. One that has answered another try is not down. */
 static void fwd_timeout(struct resolver *s, struct fwd *f, int64_t now)
 {
-	if (!f->is_probe)
+	if (!f->only_listens)
 		dns_count(s, DNS_N_TIMEOUTS);
-	f->heard |= 1u << f->server;
+
 	if (f->src.fd >= 0) {
 		note_loss(s, f, now);
-		doubt_server(s, f, now);
+		if (now - f->sent_at < dns_health_whole_time(s, f->task))
+			listen_on(s, f, now);
+		else if (dns_health(s, &f->servers, f->server, now)->answered_at < f->sent_at)
+			mark_down(s, f, now);
 	}
 	fwd_next(s, f, now);
 }
 
 int64_t dns_fwd_due(const struct resolver *s)
 {
-	int64_t timeout = s->fwd_head ? s->fwd_head->began + TRY_NS : INT64_MAX;
-	return s->timely ? MIN(timeout, s->timely->began + LATE_NS) : timeout;
+	int64_t due = INT64_MAX;
+	for (const struct fwd *f = s->fwd_head; f; f = f->next)
+		due = MIN(due, f->due);
+	return due;
 }
 
-/* A new try goes to the end of the list with a later time, so both loops end. */
+/* A new try goes to the end of the list with a later time, so the loop ends. */
 void dns_fwd_expire(struct resolver *s, int64_t now)
 {
-	while (s->timely && now >= s->timely->began + LATE_NS) {
-		struct fwd *f = s->timely;
-		s->timely = f->next;
-		if (!has_ended(f))
-			fwd_late(s, f, now);
-	}
+	for (struct fwd *f = s->fwd_head, *next; f; f = next) {
+		next = f->next;
+		if (has_ended(f) || now < f->due)
+			continue;
 
-	while (s->fwd_head && now >= s->fwd_head->began + TRY_NS) {
-		struct fwd *f = s->fwd_head;
-		if (!has_ended(f))
+		/* The server may have answered another try since this one got its short time. */
+		if (f->src.fd >= 0)
+			f->due = f->sent_at + dns_health_patience(s, f);
+		if (now >= f->due)
 			fwd_timeout(s, f, now);
-		if (has_ended(f))
-			dns_fwd_free(s, f);
 	}
 }

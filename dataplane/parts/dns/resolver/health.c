@@ -1,53 +1,77 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Remembers which upstream servers answer. They keep their order, because only the first may know private names. A slow answer
- * says nothing about a server, so only a refusal or an unanswered probe takes its turn away.
+ * Says how long a question waits for an upstream server. Each question goes to the servers in their order, because only the first
+ * may know a private name. A server that has been silent for its whole time is down, and gets less time until it answers again.
  */
+#include <sys/param.h>
+
 #include "dataplane/parts/dns/resolver/internal.h"
 
-#define PROBE_EVERY_NS NS_PER_SEC
+#define TIMEOUT_S 5                   /* This is the default of resolv.conf(5). */
+#define DOWN_MIN_NS (200 * NS_PER_MS) /* A server without its uplink answers for its own names within this time. */
+#define LISTEN_EVERY_NS NS_PER_SEC
 
 struct dns_server_tally *dns_health(struct resolver *s, const struct dns_servers *all, unsigned server, int64_t now)
 {
 	return dns_server_tally(&s->shared->tallies, all->keys[server], now);
 }
 
-int dns_health_next_up(const struct resolver *s, const struct dns_servers *all, unsigned asked)
+static struct dns_server_tally health_get(const struct resolver *s, const struct dns_servers *all, unsigned server)
 {
-	for (unsigned i = 0; i < all->n; i++)
-		if (!(asked >> i & 1) && !dns_server_tally_get(&s->shared->tallies, all->keys[i]).down_since)
-			return (int)i;
-	return -1;
+	return dns_server_tally_get(&s->shared->tallies, all->keys[server]);
 }
 
-unsigned dns_health_choose(const struct resolver *s, const struct dns_servers *all, unsigned asked)
+/* The client has the same timeout, so a tenth of it is left for the next server. */
+int64_t dns_health_whole_time(const struct resolver *s, const struct task *t)
 {
-	int up = dns_health_next_up(s, all, asked);
-	return up >= 0 ? (unsigned)up : (unsigned)__builtin_ctz(~asked) % (unsigned)all->n;
+	uint64_t seconds = t->own.timeout_s ?: s->host.timeout_s;
+	return (int64_t)(seconds ?: TIMEOUT_S) * NS_PER_SEC / 10 * 9;
 }
 
-uint64_t dns_health_scope(const struct resolver *s, const struct dns_servers *all)
+static bool has_later_server_up(const struct resolver *s, const struct fwd *f)
 {
-	return all->scope ^ (uint64_t)dns_health_choose(s, all, 0) << 62;
+	for (unsigned i = f->server + 1; i < f->servers.n; i++)
+		if (!health_get(s, &f->servers, i).down_since)
+			return true;
+	return false;
+}
+
+int64_t dns_health_patience(const struct resolver *s, const struct fwd *f)
+{
+	const struct dns_server_tally h = health_get(s, &f->servers, f->server);
+	int64_t whole = dns_health_whole_time(s, f->task);
+	if (!h.down_since || f->only_listens || !has_later_server_up(s, f))
+		return whole;
+
+	return MIN(whole, MAX(DOWN_MIN_NS, 2 * h.slowest_ns));
+}
+
+bool dns_health_earlier_stay_down(const struct resolver *s, const struct fwd *f, int64_t now)
+{
+	for (unsigned i = 0; i < f->server; i++) {
+		int64_t since = health_get(s, &f->servers, i).down_since;
+		if (!since || now - since < dns_health_whole_time(s, f->task))
+			return false;
+	}
+	return true;
 }
 
 void dns_health_answered(struct resolver *s, const struct fwd *f, int64_t now)
 {
 	struct dns_server_tally *h = dns_health(s, &f->servers, f->server, now);
-	bool late = now - f->sent_at >= LATE_NS;
 
-	h->answers += !f->is_probe;
+	h->answers += !f->only_listens;
 	h->answered_at = now;
 	h->down_since = 0;
-	if (f->is_probe || !late)
-		h->is_far = late;
+	/* Each answer makes the earlier ones count a sixteenth less. */
+	h->slowest_ns = MAX(now - f->sent_at, h->slowest_ns - h->slowest_ns / 16);
 }
 
-bool dns_health_claim_probe(struct dns_server_tally *h, int64_t now)
+bool dns_health_claim_listener(struct dns_server_tally *h, int64_t now)
 {
-	if (h->probed_at > h->answered_at && now - h->probed_at < PROBE_EVERY_NS)
+	if (now - h->listened_at < LISTEN_EVERY_NS)
 		return false;
 
-	h->probed_at = now;
+	h->listened_at = now;
 	return true;
 }

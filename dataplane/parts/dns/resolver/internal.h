@@ -58,7 +58,7 @@ struct conn {
 struct fwd {
 	struct src src;
 	struct task *task;
-	bool is_probe;             /* It has no client, and only shows whether its server answers. */
+	bool only_listens;         /* It has no client, and only shows whether its server answers. */
 	struct conn *conn;         /* NULL: the client asked over UDP */
 	struct sockaddr_in client; /* then its address */
 	struct dns_query q;
@@ -66,11 +66,10 @@ struct fwd {
 	size_t len;
 	bool edns; /* with an OPT record of ours */
 	struct dns_servers servers;
-	unsigned tries, asked; /* asked has a bit for each server */
-	unsigned heard;        /* These servers have answered, refused, or had their whole time. */
-	struct buf denial;     /* A later server does not know the name, and the try asks one that was skipped. */
-	bool left;             /* A try has had a socket. */
-	struct buf truncated;  /* This answer has come over UDP, and the try over TCP is for all of it. */
+	unsigned tries;
+	unsigned declined;    /* So many servers have answered that they do not serve such a name. */
+	bool left;            /* A try has had a socket. */
+	struct buf truncated; /* This answer has come over UDP, and the try over TCP is for all of it. */
 	bool closing;
 	struct fwd *prev, *next;
 
@@ -79,7 +78,8 @@ struct fwd {
 	unsigned server;
 	bool tcp;
 	uint16_t id;
-	int64_t began, sent_at;
+	int64_t sent_at;
+	int64_t due;   /* The question goes on to the next server then. */
 	size_t sent;   /* over TCP, of 2 + len */
 	struct buf in; /* over TCP */
 };
@@ -101,9 +101,8 @@ struct resolver {
 	struct map woken;             /* service id -> when it was last added to wakes */
 	struct VEC(service_id) wakes; /* that the daemon has not heard yet */
 	struct conn *conns;
-	struct fwd *fwd_head, *fwd_tail; /* in the order in which their tries began */
+	struct fwd *fwd_head, *fwd_tail; /* A new try goes to the end. */
 	struct fwd *unasked;             /* the opener has not heard of this try and those after it */
-	struct fwd *timely;              /* this try and those after it are not late yet */
 	size_t n_forwards;
 	struct fwd *batches[BATCHES_MAX][DNS_ASKS_MAX]; /* a ring; NULL: the try has ended */
 	unsigned batches_sent, batches_done;
@@ -115,7 +114,8 @@ struct resolver {
 		int64_t at;
 	} granted[GRANTED_MAX];
 	struct dns_cache *cache;
-	struct mesh_rng rng;
+	uint16_t ids[128]; /* The kernel has drawn these for the next tries. */
+	size_t ids_left;
 	struct dns_servers host;
 	unsigned rot;
 };
@@ -196,19 +196,16 @@ void dns_held_drop_conn(struct conn *c);
 
 /* ---- health.c */
 
-/* A try is late after this time, and a probe shows whether its server still answers. */
-#define LATE_NS (170 * NS_PER_MS)
-
 struct dns_server_tally *dns_health(struct resolver *s, const struct dns_servers *all, unsigned server, int64_t now);
-/* Returns the first server without a bit in asked that is not down, or -1. */
-int dns_health_next_up(const struct resolver *s, const struct dns_servers *all, unsigned asked);
-/* Returns the server for the next try: that one, or else the first without a bit. */
-unsigned dns_health_choose(const struct resolver *s, const struct dns_servers *all, unsigned asked);
-/* The scope of cached answers. What a later server has said holds only while those before it are down. */
-uint64_t dns_health_scope(const struct resolver *s, const struct dns_servers *all);
+/* Returns how long a question of the task waits for a server that is not down. */
+int64_t dns_health_whole_time(const struct resolver *s, const struct task *t);
+/* Returns how long the try waits for its server. */
+int64_t dns_health_patience(const struct resolver *s, const struct fwd *f);
+/* Have all servers before that of the try been down for at least their whole time? */
+bool dns_health_earlier_stay_down(const struct resolver *s, const struct fwd *f, int64_t now);
 void dns_health_answered(struct resolver *s, const struct fwd *f, int64_t now);
-/* Is no probe of the server under way? Then the caller has to send one. */
-bool dns_health_claim_probe(struct dns_server_tally *h, int64_t now);
+/* May one more try without a client wait for the server? Each of them keeps a socket. */
+bool dns_health_claim_listener(struct dns_server_tally *h, int64_t now);
 
 /* ---- forward.c */
 
@@ -225,7 +222,7 @@ void dns_fwd_take_sockets(struct resolver *s, int64_t now);
 void dns_fwd_on_event(struct resolver *s, struct fwd *f, uint32_t events, int64_t now);
 /* Returns when dns_fwd_expire has work, or INT64_MAX. */
 int64_t dns_fwd_due(const struct resolver *s);
-/* Probes the servers of late tries, and asks the next server for each question that was not answered in time. */
+/* Asks the next server for each question that was not answered in time. */
 void dns_fwd_expire(struct resolver *s, int64_t now);
 void dns_fwd_free(struct resolver *s, struct fwd *f);
 

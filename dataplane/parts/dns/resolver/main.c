@@ -224,8 +224,7 @@ int dns_resolver_main(void)
 		return 1;
 
 	s.cache = dns_cache_new();
-	mesh_rng_seed_random(&s.rng);
-	s.rot = (unsigned)mesh_rng_next(&s.rng);
+	s.rot = arc4random();
 	dns_watch(&s, &s.orders, EPOLLIN, EPOLL_CTL_ADD);
 	dns_watch(&s, &s.opener, EPOLLIN, EPOLL_CTL_ADD);
 	dns_watch(&s, &s.signal, EPOLLIN, EPOLL_CTL_ADD);

@@ -579,7 +579,12 @@ static void test_resolv_conf(void **)
 	dns_resolv_conf_parse("nameserver fe80::1%eth0\n", &u);
 	assert_int_equal(u.n, 1);
 	assert_string_equal(u.v[0].link, "eth0");
+	dns_resolv_conf_parse("options ndots:2\ttimeout:3 \r\n# options timeout:1\n", &u);
+	assert_int_equal(u.timeout_s, 3);
+	dns_resolv_conf_parse("options timeout:99999999999999999999", &u);
+	assert_int_equal(u.timeout_s, 30);
 	dns_resolv_conf_parse("search a b\n", &u);
+	assert_int_equal(u.timeout_s, 0);
 	assert_int_equal(u.n, 1);
 	assert_string_equal(ip_addr_format(&u.v[0].ip, text), "127.0.0.1");
 }

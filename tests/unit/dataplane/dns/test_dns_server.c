@@ -128,29 +128,20 @@ struct asked {
 	struct sockaddr_in from;
 };
 
-/* Returns false for a probe, which asks for the root. A slow test causes one at any time. */
-static bool read_question(int server, struct asked *a)
+static struct asked read_question(int server)
 {
-	socklen_t len = sizeof(a->from);
-	ssize_t n = recvfrom(server, a->m, sizeof(a->m), 0, (struct sockaddr *)&a->from, &len);
+	struct asked a;
+	socklen_t len = sizeof(a.from);
+	ssize_t n = recvfrom(server, a.m, sizeof(a.m), 0, (struct sockaddr *)&a.from, &len);
 	if (n < 0)
 		fail_msg("the upstream was not asked");
-	a->n = (size_t)n;
-	return a->m[12];
-}
-
-static void answer_probe(int server, struct asked *a)
-{
-	a->m[2] |= 0x80;
-	(void)sendto(server, a->m, a->n, 0, (struct sockaddr *)&a->from, sizeof(a->from));
+	a.n = (size_t)n;
+	return a;
 }
 
 static struct asked upstream_read(void)
 {
-	struct asked a;
-	while (!read_question(w.up_udp, &a))
-		answer_probe(w.up_udp, &a);
-	return a;
+	return read_question(w.up_udp);
 }
 
 static size_t upstream_answer(const struct asked *a, uint8_t *out, uint32_t ttl, uint8_t last)
@@ -171,16 +162,15 @@ static void upstream_send(const struct asked *a, const uint8_t *m, size_t n)
 
 static bool upstream_silent(void)
 {
-	struct asked a;
-	while (poll(&(struct pollfd){ w.up_udp, POLLIN }, 1, 0))
-		if (read_question(w.up_udp, &a))
-			return false;
-	return true;
+	return !poll(&(struct pollfd){ w.up_udp, POLLIN }, 1, 0);
 }
 
 static struct dns_task task_on(const char *network, const struct str_list *nameservers)
 {
-	struct dns_task t = { .id = { "task" }, .nameservers = nameservers, .n_networks = 1 };
+	static char timeout[] = "timeout:2";
+	static char *words[] = { timeout };
+	static const struct str_list options = { words, 1 };
+	struct dns_task t = { .id = { "task" }, .nameservers = nameservers, .options = &options, .n_networks = 1 };
 	mesh_id_set(t.networks[0].s, network);
 	return t;
 }
@@ -427,7 +417,7 @@ static void test_refusals_are_followed_by_the_next(void **)
 	upstream_send(&a, m, n);
 	read_reply(&r);
 	assert_string_equal(r.ip, "192.0.2.10");
-	assert_in_range((clock_mono_ns() - start) / NS_PER_MS, 0, 1900); /* no timeout was waited for */
+	assert_in_range((clock_mono_ns() - start) / NS_PER_MS, 0, 1700); /* no timeout was waited for */
 }
 
 static void test_many_at_once_in_any_order(void **)
@@ -481,7 +471,7 @@ static void test_nobody_answers(void **)
 	int64_t start = clock_mono_ns();
 	struct reply r = ask(41, "dead.example.org");
 	assert_int_equal(r.rcode, DNS_SERVFAIL);
-	assert_in_range((clock_mono_ns() - start) / NS_PER_MS, 3900, 8000);
+	assert_in_range((clock_mono_ns() - start) / NS_PER_MS, 3500, 8000);
 	(void)upstream_read();
 	(void)upstream_read();
 	assert_int_equal(dns_server_count(w.s, DNS_N_TIMEOUTS) - before, 2);
@@ -747,49 +737,105 @@ static void test_a_client_with_room_gets_a_large_answer(void **)
 	assert_int_equal(r.answers, 150);
 }
 
-/* Answers what the second server is asked. Returns whether the first one got the question. */
-static bool asks_first(int first, const char *name)
-{
-	uint8_t m[600];
-	struct reply r;
-	struct asked a;
-	bool asked = false;
-
-	send_query(84, name);
-	a = upstream_read();
-	upstream_send(&a, m, upstream_answer(&a, m, 0, 2));
-	read_reply(&r);
-	assert_string_equal(r.ip, "192.0.2.2");
-
-	while (poll(&(struct pollfd){ first, POLLIN }, 1, 0))
-		asked |= read_question(first, &a);
-	return asked;
-}
-
-static void test_a_dead_server_loses_its_turn_until_it_answers(void **)
+/* The first server of a task knows private names, and the second is the upstream of the other tests. */
+static int serve_two(const char *timeout)
 {
 	struct sockaddr_in at = { 0 };
-	CLEAN_CLOSE int first = bound(SOCK_DGRAM, &at);
+	int first = bound(SOCK_DGRAM, &at);
 	CLEAN_FREE char *address = xasprintf("127.0.0.1#%u", ntohs(at.sin_port));
-	const struct dns_task t = task_on("blue", &(struct str_list){ (char *[]){ address, w.up }, 2 });
-	uint8_t m[600];
-	struct asked a;
+	CLEAN_STRS struct str_list options = { 0 };
+	strs_add(&options, timeout);
 
+	struct dns_task t = task_on("blue", &(struct str_list){ (char *[]){ address, w.up }, 2 });
+	t.options = &options;
 	dns_server_set_task(w.s, &t, -1, -1);
-	assert_true(asks_first(first, "one.example.org"));
-	assert_false(asks_first(first, "two.example.org"));
+	return first;
+}
 
-	for (bool is_back = false; !is_back;) {
-		struct pollfd fds[] = { { first, POLLIN }, { w.up_udp, POLLIN }, { w.client, POLLIN } };
-		send_query(85, "three.example.org");
-		while (poll(fds, 3, 15000) > 0 && !fds[2].revents) {
-			int server = fds[0].revents ? first : w.up_udp;
-			is_back |= read_question(server, &a) && server == first;
-			(void)sendto(server, m, upstream_answer(&a, m, 0, 1), 0, (struct sockaddr *)&a.from,
-			             sizeof(a.from));
+static void answer_from(int server, const struct asked *a, uint8_t last)
+{
+	uint8_t m[600];
+	size_t n = upstream_answer(a, m, 60, last);
+	assert_int_equal(sendto(server, m, n, 0, (struct sockaddr *)&a->from, sizeof(a->from)), n);
+}
+
+static void expect_address(const char *ip)
+{
+	struct reply r;
+	read_reply(&r);
+	assert_string_equal(r.ip, ip);
+}
+
+/* Returns the question that the first server has left open. */
+static struct asked second_stands_in(int first, const char *name)
+{
+	send_query(84, name);
+	struct asked open = read_question(first);
+	struct asked a = upstream_read();
+	answer_from(w.up_udp, &a, 2);
+	expect_address("192.0.2.2");
+	return open;
+}
+
+static void first_answers(int first, const char *name, unsigned after_ms)
+{
+	send_query(85, name);
+	struct asked a = read_question(first);
+	usleep(after_ms * 1000);
+	answer_from(first, &a, 1);
+	expect_address("192.0.2.1");
+	assert_true(upstream_silent());
+}
+
+static void test_a_slow_first_server_is_waited_for(void **)
+{
+	CLEAN_CLOSE int first = serve_two("timeout:5");
+	first_answers(first, "git.corp.example", 2100);
+	serve(w.up, "blue");
+}
+
+static void test_a_server_that_is_down_is_still_asked_first(void **)
+{
+	CLEAN_CLOSE int first = serve_two("timeout:3");
+	first_answers(first, "wiki.corp.example", 1000);
+	(void)second_stands_in(first, "git.corp.example");
+
+	/* The answer of the second server was not cached, and the first has twice the time of its slowest answer. */
+	first_answers(first, "git.corp.example", 400);
+	serve(w.up, "blue");
+}
+
+static void test_a_late_answer_gives_a_server_its_whole_time_back(void **)
+{
+	CLEAN_CLOSE int first = serve_two("timeout:3");
+	(void)second_stands_in(first, "one.example.org");
+
+	struct asked open = second_stands_in(first, "two.example.org");
+	answer_from(first, &open, 1);
+	first_answers(first, "git.corp.example", 600);
+	serve(w.up, "blue");
+}
+
+static void test_a_lame_answer_is_followed_by_the_next_server(void **)
+{
+	CLEAN_CLOSE int first = serve_two("timeout:5");
+	struct reply r;
+
+	for (int recursive = 0; recursive < 2; recursive++) {
+		send_query(86, recursive ? "empty.example.org" : "lame.example.org");
+		struct asked a = read_question(first);
+		a.m[2] |= 0x80;
+		a.m[3] = recursive ? 0x80 : 0;
+		assert_int_equal(sendto(first, a.m, a.n, 0, (struct sockaddr *)&a.from, sizeof(a.from)), a.n);
+		if (!recursive) {
+			a = upstream_read();
+			answer_from(w.up_udp, &a, 2);
 		}
-		assert_true(recv(w.client, m, sizeof(m), 0) > 0);
+
+		read_reply(&r);
+		assert_string_equal(r.ip, recursive ? "" : "192.0.2.2");
 	}
+	assert_true(upstream_silent());
 	serve(w.up, "blue");
 }
 
@@ -851,7 +897,10 @@ int main(void)
 		cmocka_unit_test(test_hung_resolver_is_replaced),
 		cmocka_unit_test(test_udp_answer_too_big),
 		cmocka_unit_test(test_a_client_with_room_gets_a_large_answer),
-		cmocka_unit_test(test_a_dead_server_loses_its_turn_until_it_answers),
+		cmocka_unit_test(test_a_slow_first_server_is_waited_for),
+		cmocka_unit_test(test_a_server_that_is_down_is_still_asked_first),
+		cmocka_unit_test(test_a_late_answer_gives_a_server_its_whole_time_back),
+		cmocka_unit_test(test_a_lame_answer_is_followed_by_the_next_server),
 		cmocka_unit_test(test_garbage),
 		cmocka_unit_test(test_del_closes),
 	};
