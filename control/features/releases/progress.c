@@ -4,10 +4,12 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "base/os/clock.h"
 #include "control/features/releases/history.h"
 #include "control/features/releases/rollout.h"
+#include "control/manager/orchestrator/step/update_config.h"
 #include "control/features/releases/start.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/task.h"
@@ -90,7 +92,7 @@ static bool is_stalled(const struct judge *j, const struct md_service *svc, cons
 	if (!j->r->timeout && o->starting && no_errors)
 		timeout = STARTING_TIMEOUT_NS;
 	idle = subtract_wait(idle, timeout);
-	idle = subtract_wait(idle, rollout_monitor(svc));
+	idle = subtract_wait(idle, MAX(rollout_monitor(svc), update_config_of(svc)->monitor));
 
 	bool replaces_tasks = svc->update_status && !o->unplaced;
 	if (replaces_tasks) {

@@ -222,6 +222,23 @@ static void write_spec(const struct store *s, struct md_service *sv, const struc
 	}
 }
 
+/* A step of a stack's rollback replaces tasks if it changes them, or resumes what was paused. A job only runs again. */
+static void begin_undoing(const struct admission *a, struct md_service *sv, const struct md_service *old)
+{
+	int was = old->update_status ? old->update_status->state : MD_UPDATE_NONE;
+	bool resumes = was == MD_UPDATE_PAUSED || was == MD_UPDATE_ROLLBACK_PAUSED;
+	if (is_job(sv) || sv->update_status || store_level(a->store) < STORE_LEVEL_DATA)
+		return;
+	if (!resumes && sv->spec_version.index == old->spec_version.index)
+		return;
+
+	sv->update_status = XNEW(struct md_update_status);
+	*sv->update_status = (struct md_update_status){ .state = MD_UPDATE_UPDATING,
+		                                        .started_at = store_tx_now(a->tx),
+		                                        .message = xstrdup("rollback in progress"),
+		                                        .undoes = true };
+}
+
 static int check_same_kind(const struct md_service *old, const struct md_service_spec *spec, struct mesh_err *err)
 {
 	if (!streq(old->spec.name, spec->name))
@@ -275,6 +292,8 @@ int admission_update_service(const struct admission *a, const struct md_service 
 			admission_warn_of_aliases(a->store, &spec, a->warnings);
 		FEATURE_CALL(before_update, a, origin, sv, &spec);
 		write_spec(a->store, sv, &spec, store_tx_now(a->tx));
+		if (a->rolls_back)
+			begin_undoing(a, sv, old);
 		FEATURE_CALL(admitted, a, origin, sv, old);
 		store_tx_touch_version(a->tx, sv);
 	}
@@ -301,6 +320,7 @@ void admission_swap_specs(struct md_service *s)
 	s->update_status->failed_task = (task_id){ 0 };
 	str_set(&s->update_status->message, "manually requested rollback");
 	s->update_status->waits_at = 0;
+	s->update_status->undoes = false;
 }
 
 /* sv: the changed copy of old, whose previous spec is the one to go back to. */

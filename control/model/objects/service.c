@@ -51,7 +51,8 @@ static SCHEMA(SF_ENUM(1, "State", state, &md_update_state_names, 0),
               SF(2, TIME, "StartedAt", started_at, 0),
               SF(3, TIME, "CompletedAt", completed_at, 0),
               SF(4, STR, "Message", message, 0),
-              SF(5, U32, "waits_at", waits_at, SCH_INTERNAL));
+              SF(5, U32, "waits_at", waits_at, SCH_INTERNAL),
+              SF(6, BOOL, "undoes", undoes, SCH_INTERNAL | SCH_SINCE(24)));
 #undef T
 
 #define T md_ready_before

@@ -61,6 +61,8 @@ struct md_update_status {
 	char *message;
 	uint32_t
 		waits_at; /* internal: from this offset on the message says what the update waits for; 0: it does not */
+	/* internal: it is a step of a stack's rollback. It has the states of an update, which clients of releases wait for. */
+	bool undoes;
 };
 /* internal: how many slots of a service with mesh.ready were ready when its update began. */
 struct md_ready_before {

@@ -172,7 +172,8 @@ static bool has_ready_task(const struct store *s, const struct md_service *svc)
 
 bool group_awaits_first_ready(const struct store *s, const struct md_service *svc)
 {
-	bool rolls_back = svc->update_status && svc->update_status->state >= MD_UPDATE_ROLLBACK_STARTED;
+	const struct md_update_status *u = svc->update_status;
+	bool rolls_back = u && (u->state >= MD_UPDATE_ROLLBACK_STARTED || u->undoes);
 	if (!md_ready_command(&svc->spec.labels) || rolls_back || has_ready_task(s, svc))
 		return false;
 

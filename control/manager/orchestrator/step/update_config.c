@@ -14,8 +14,11 @@ int update_state_of(const struct md_service *svc)
 	return svc->update_status ? svc->update_status->state : MD_UPDATE_NONE;
 }
 
-bool update_rolls_back(int state)
+bool update_rolls_back(const struct md_service *svc)
 {
+	int state = update_state_of(svc);
+	if (state == MD_UPDATE_UPDATING || state == MD_UPDATE_PAUSED)
+		return svc->update_status->undoes;
 	return state == MD_UPDATE_ROLLBACK_STARTED || state == MD_UPDATE_ROLLBACK_PAUSED;
 }
 
@@ -44,7 +47,7 @@ static int undone_order(const struct md_service *svc)
 
 static int order_of(const struct md_service *svc)
 {
-	if (!update_rolls_back(update_state_of(svc)))
+	if (!update_rolls_back(svc))
 		return md_update_order_of(&svc->spec);
 	if (svc->spec.rollback && svc->spec.rollback->order)
 		return svc->spec.rollback->order;

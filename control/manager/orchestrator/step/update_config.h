@@ -8,9 +8,12 @@ extern const struct md_update_config update_defaults;
 
 /* Returns an enum md_update_state. */
 int update_state_of(const struct md_service *svc);
-bool update_rolls_back(int state);
+/* Is the service on its way back to an earlier spec, whoever has asked for that? The rollback may be paused. */
+bool update_rolls_back(const struct md_service *svc);
 /* Is an update or a rollback under way, and not paused? */
 bool update_runs(const struct md_service *svc);
+/* Returns what the update or rollback waits for, or NULL. It is borrowed from the service. */
+const char *update_wait_of(const struct md_service *svc);
 const struct md_update_config *update_config_of(const struct md_service *svc);
 /* Does a new task of the service run beside the one that it replaces? */
 bool update_starts_first(const struct md_service *svc);

@@ -65,12 +65,17 @@ static int64_t monitor_of(const struct md_update_config *c)
 	return c->monitor > 0 ? c->monitor : update_defaults.monitor;
 }
 
+static bool has_rollback_state(const struct reconcile *rec)
+{
+	return rec->rolling_back && !rec->svc->update_status->undoes;
+}
+
 /* ---- failures ---- */
 
 static void pause_update(struct reconcile *rec, const char *task, const char *cause)
 {
 	CLEAN_FREE char *text = xasprintf("%s paused due to %s", rec->rolling_back ? "rollback" : "update", cause);
-	int state = rec->rolling_back ? MD_UPDATE_ROLLBACK_PAUSED : MD_UPDATE_PAUSED;
+	int state = has_rollback_state(rec) ? MD_UPDATE_ROLLBACK_PAUSED : MD_UPDATE_PAUSED;
 	mesh_id_set(edit_status(rec, state, text)->failed_task.s, task);
 	rec->m->paused_version = rec->svc->spec_version.index;
 	rec->updating = false;
@@ -183,7 +188,7 @@ static void read_state(struct reconcile *rec)
 	if ((state == MD_UPDATE_PAUSED || state == MD_UPDATE_ROLLBACK_PAUSED) && m->paused_version &&
 	    m->paused_version != version)
 		state = MD_UPDATE_NONE;
-	rec->rolling_back = update_rolls_back(state);
+	rec->rolling_back = state != MD_UPDATE_NONE && update_rolls_back(rec->svc);
 	rec->updating = state == MD_UPDATE_UPDATING || state == MD_UPDATE_ROLLBACK_STARTED;
 	const struct md_update_config *c = rec->rolling_back ? rec->svc->spec.rollback : rec->svc->spec.update;
 	rec->config = c ? c : &update_defaults;
@@ -234,6 +239,7 @@ static void start_update(struct reconcile *rec, size_t outdated)
 	struct md_update_status *u = edit_status(rec, MD_UPDATE_UPDATING, "update in progress");
 	u->started_at = rec->orch->now;
 	u->completed_at = 0;
+	u->undoes = false;
 	rec->m->update_version = rec->svc->spec_version.index;
 	rec->m->update_total = outdated;
 	rec->m->paused_version = 0;
@@ -544,7 +550,7 @@ static void complete_if_done(struct reconcile *rec)
 		return;
 
 	struct md_update_status *u =
-		edit_status(rec, rec->rolling_back ? MD_UPDATE_ROLLBACK_COMPLETED : MD_UPDATE_COMPLETED,
+		edit_status(rec, has_rollback_state(rec) ? MD_UPDATE_ROLLBACK_COMPLETED : MD_UPDATE_COMPLETED,
 	                    rec->rolling_back ? "rollback completed" : "update completed");
 	u->completed_at = rec->orch->now;
 	forget_progress(rec->m);

@@ -436,6 +436,59 @@ static void roll_back_to(int version, int replicas)
 	rollback_of = 0;
 }
 
+#define ORDER(config, order) ",'" config "Config':{'Order':'" order "-first'}"
+
+static size_t tasks_of(const char *image, enum md_task_state desired)
+{
+	size_t n = 0;
+	STORE_EACH(w.s, STORE_TASK, struct md_task, t)
+		n += streq(t->spec.container->image, image) && t->desired_state == desired;
+	return n;
+}
+
+static void a_rollback_has_its_own_settings_or_the_order_that_it_undoes(void **)
+{
+	static const struct {
+		const char *earlier, *undone;
+		size_t started; /* So many tasks start beside the ones that they replace. */
+	} table[] = {
+		{ "", ORDER("Update", "start"), 1 },
+		{ ORDER("Update", "start"), ORDER("Update", "stop"), 0 },
+		{ ORDER("Update", "start") ORDER("Rollback", "stop"), ORDER("Update", "start"), 0 },
+		{ ",'RollbackConfig':{'Order':'start-first','Parallelism':2}", "", 2 },
+	};
+	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
+		close_world(NULL);
+		open_world(NULL);
+		deploy(201, SERVICE("web", "v1", REPLICAS("3") "%s", ""), table[i].earlier);
+		run(20);
+		deploy(201, SERVICE("web", "v2", REPLICAS("3") "%s", ""), table[i].undone);
+		run(20);
+
+		rollback_of = 1;
+		deploy(201, SERVICE("web", "v1", REPLICAS("3") "%s", ""), table[i].earlier);
+		world_settle(&w);
+		assert_int_equal(tasks_of("v1", MD_TASK_RUNNING), table[i].started);
+
+		run(20);
+		assert_release("completed", "");
+		assert_int_equal(world_running(&w, "s_web", "v1"), 3);
+		assert_int_equal(world_service(&w, "s_web")->update_status->state, MD_UPDATE_COMPLETED);
+	}
+}
+
+static void a_rollback_that_fails_is_paused_and_resumed_as_one(void **)
+{
+	deploy_version(1, 1);
+	for (int attempt = 0; attempt < 2; attempt++) {
+		rollback_of = 1;
+		deploy(201, SERVICE("web", "bad", ",'UpdateConfig':{'FailureAction':'rollback'}", ""));
+		run(30);
+		assert_release("failed", "rollback paused");
+		assert_string_equal(world_service(&w, "s_web")->spec.task.container->image, "bad");
+	}
+}
+
 static void each_deploy_of_replicas_is_a_step_to_undo(void **)
 {
 	static const int deploys[][2] = { { 1, 1 }, { 1, 0 }, { 2, 1 }, { 2, 3 }, { 2, 1 }, { 2, 2 }, { 2, 0 } };
@@ -758,6 +811,8 @@ int main(void)
 		TEST(a_change_of_a_scheduled_job_does_not_wait_for_its_run),
 		TEST(a_version_of_a_secret_stays_while_a_release_uses_it),
 		TEST(a_stack_that_is_removed_stays_away),
+		TEST(a_rollback_has_its_own_settings_or_the_order_that_it_undoes),
+		TEST(a_rollback_that_fails_is_paused_and_resumed_as_one),
 		TEST(a_rollback_does_not_switch_off_what_was_off_for_a_deploy),
 		TEST(a_rollback_leaves_the_newest_version_whatever_was_done_by_hand),
 		TEST(a_version_that_was_left_by_hand_does_not_come_back),
