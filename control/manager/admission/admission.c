@@ -79,11 +79,20 @@ static void warn_of_labels(const struct admission *a, const struct md_service_sp
 	md_idle_labels_warn(&idle, a->warnings);
 }
 
+/* Every stored spec names its runtime, so a client that has read the spec sends it back. Stack deploy sends none. */
+static bool is_from_file(const struct md_service_spec *given)
+{
+	return !given->task.runtime || !*given->task.runtime;
+}
+
 /* Checks the spec against the present store. old: NULL for a new service. all: see admission_note. */
 static int check_all(const struct admission *a, struct md_service_spec *spec, const struct md_service *old,
                      struct str_list *all, struct mesh_err *err)
 {
 	const char *self = old ? old->meta.id : "";
+	struct admission with_origin = *a;
+	with_origin.from_file = is_from_file(spec);
+
 	int rc = service_spec_check(spec, err);
 	warn_of_labels(a, spec);
 	if (!rc)
@@ -93,7 +102,7 @@ static int check_all(const struct admission *a, struct md_service_spec *spec, co
 	if (!rc)
 		rc = admission_note(all, admission_check_lan_service(a->store, spec, a->warnings, err), err);
 	if (!rc)
-		rc = admission_note(all, admission_check_features(a, spec, old, err), err);
+		rc = admission_note(all, admission_check_features(&with_origin, spec, old, err), err);
 	if (!rc)
 		rc = admission_note(all, admission_check_addresses(a->store, spec, self, a->warnings, err), err);
 	if (!rc)
@@ -260,12 +269,6 @@ void admission_list_errors(const struct admission *a, const struct md_service_sp
 		admission_note(all, check_same_kind(old, &spec, &err), &err);
 	if (!rc)
 		admission_note(all, spec_refuse_service(&spec, old ? &old->spec : NULL, &err), &err);
-}
-
-/* Every stored spec names its runtime, so a client that has read the spec sends it back. Stack deploy sends none. */
-static bool is_from_file(const struct md_service_spec *given)
-{
-	return !given->task.runtime || !*given->task.runtime;
 }
 
 int admission_update_service(const struct admission *a, const struct md_service *old,

@@ -21,6 +21,7 @@ struct admission {
 	bool by_update; /* the request says whose registry credentials count, as service update does and service scale does not */
 	bool by_release; /* a step of a release makes the change, and no client */
 	bool rolls_back; /* The service returns to a spec that it has had. */
+	bool from_file;  /* The client has made the spec, and has not read it. Admission sets this itself. */
 };
 
 /* A spec without a name gets a random one. id: of the new service. */

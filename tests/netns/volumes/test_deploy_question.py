@@ -137,6 +137,7 @@ def test_a_relative_folder_belongs_to_one_stack(site: Site) -> None:
     site.lab.exec(site.lab.wait_running("first_db", 1)[0], "sh", "-c", "echo one >/d/rows")
     said = deploy(site, "live", on_n2("./data:/d"), rc=1)
     assert "belongs to stack first" in said and not site.lab.meshctl(1, "service", "ls", "-q", "--filter", "name=shop").stdout
+    assert "belongs to stack first" in site.lab.docker(1, "stack", "deploy", "--resolve-image", "never", "-c", site.folder / "live/stack.yml", "shop", rc=1).stderr
     deploy(site, "live", on_n2(f"{site.folder}/live/data:/d"), "--dry-run")
 
     site.ctl(*said.rpartition("meshctl ")[2].split())

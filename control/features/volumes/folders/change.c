@@ -27,7 +27,9 @@ static struct deploy_mount *add_target(struct deploy_mounts *all, const struct m
 static bool is_changed(const struct md_mount *m, const struct md_service *old)
 {
 	const struct md_mount *was = old ? history_mount_at(&old->spec, m->target) : NULL;
-	return !was || was->type != m->type || !history_same_source(was->source, m->source);
+	if (!was || was->type != m->type || !history_same_source(was->source, m->source))
+		return true;
+	return was->read_only && !m->read_only;
 }
 
 /* A mount whose files a release brings is not dropped. */
@@ -99,6 +101,7 @@ static void decide_changes(const struct admission *a, const struct md_service_sp
 		added->read_only = m->read_only;
 		added->in_memory = m->type == MD_MOUNT_TMPFS;
 		added->compared = is_compared(a) && m->source && *m->source;
+		added->may_be_relative = added->stack && a->from_file && !a->by_release && !a->rolls_back;
 	}
 
 	if (old && old->spec.task.container)
@@ -118,6 +121,12 @@ static bool keeps_data(const struct deploy_mount *m)
 	return m->action == DEPLOY_OVERRIDE || (m->action == DEPLOY_KEEP && !m->compared);
 }
 
+/* A mount that may be relative is also refused if its folder belongs to another stack. */
+static bool is_refused(const struct deploy_mount *m)
+{
+	return m->refusal && (keeps_data(m) || m->may_be_relative);
+}
+
 int change_admit(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
                  struct mesh_err *err)
 {
@@ -125,7 +134,7 @@ int change_admit(const struct admission *a, const struct md_service_spec *spec, 
 	decide_changes(a, spec, old, &changes);
 
 	LIST_EACH(&changes.mounts, const struct deploy_mount, m)
-		if (m->refusal && keeps_data(m))
+		if (is_refused(m))
 			return mesh_fail(err, MESH_E_INVALID, "%s", m->refusal);
 	return 0;
 }

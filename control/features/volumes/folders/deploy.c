@@ -13,6 +13,7 @@
 #include "control/features/volumes/folders/search.h"
 #include "control/manager/scheduler/scheduler.h"
 #include "control/model/labels/labels.h"
+#include "control/model/stacks/release.h"
 #include "control/model/volumes/backup.h"
 
 static const char *const action_texts[] = { "", "keep", "follow", "afresh", "found", "leave", "override" };
@@ -304,15 +305,33 @@ static const struct md_volume_user *other_owner(const struct store *s, const str
 	return NULL;
 }
 
-/* A template that names the service gives each stack other paths. */
+/* Only meshctl makes releases. Another client's label is its user's, and says nothing about the file. */
+static bool is_known_as_relative(const struct store *s, const struct md_volume_user *u)
+{
+	STORE_EACH(s, STORE_RELEASE, struct md_release, r)
+		if (streq(r->stack, u->stack))
+			return is_labelled(store_by_name(s, STORE_SERVICE, u->service), u->target);
+	return false;
+}
+
+/* Would the mount give its source one more writer? A template that names the service gives each stack other paths. */
+static bool is_new_writer(const struct store *s, const struct deploy_mount *m)
+{
+	if (!is_bind(m) || m->read_only || strstr(m->source, ".Service."))
+		return false;
+	return !is_deployed(s, m) || deployed_mount(s, m->service, m->target)->read_only;
+}
+
 static char *refuse_second_stack(const struct sight *x, const struct deploy_mount *m)
 {
-	if (!m->exclusive || m->read_only || strstr(m->source, ".Service.") || is_deployed(x->s, m))
+	if (!(m->exclusive || m->may_be_relative) || !is_new_writer(x->s, m))
 		return NULL;
 
 	STORE_EACH(x->s, STORE_VOLUME, struct md_volume, v) {
 		const struct md_volume_user *owner = v->path ? other_owner(x->s, v, m->stack) : NULL;
 		if (!owner || !history_same_source(owner->source, m->source))
+			continue;
+		if (!m->exclusive && !is_known_as_relative(x->s, owner))
 			continue;
 
 		const struct copies folder = copies_of(x, v);

@@ -32,8 +32,9 @@ struct deploy_mount {
 	bool single;      /* The service runs one task. */
 	struct str_list constraints;
 
-	/* Only admission sets this. It says that meshctl has just had the nodes asked about the mount. */
-	bool compared;
+	/* Only admission sets these. */
+	bool compared;        /* meshctl has just had the nodes asked about the mount. */
+	bool may_be_relative; /* It is from a stack's file, and the client does not say how the file gives the path. */
 
 	/* deploy_decide fills in these fields. */
 	enum deploy_action action;

@@ -6,6 +6,7 @@
 #include "control/features/volumes/folders/deploy.h"
 #include "control/features/volumes/folders/history.h"
 #include "control/model/labels/labels.h"
+#include "control/model/stacks/release.h"
 
 #define KEEP "To keep the data: meshctl volume use db:/data"
 #define FOLLOW "To follow the file from now on: meshctl volume forget db:/data"
@@ -488,6 +489,71 @@ static void folder_of_staging(struct md_service_spec *s)
 	smap_set(&s->labels, MD_LABEL_STACK, "staging");
 }
 
+/* Does admission take a service of this stack with /p/data? */
+static bool admits(struct world *w, struct admission a, const char *stack, bool read_only)
+{
+	struct mesh_err err = { 0 };
+	SCH_LOCAL(md_service_spec, spec);
+	spec.name = xstrdup("second");
+	spec.task.container = sch_new(&md_container_spec_schema);
+	data(&spec);
+	spec.task.container->mounts.v[0].read_only = read_only;
+	if (stack)
+		smap_set(&spec.labels, MD_LABEL_STACK, stack);
+
+	a.store = w->s;
+	a.tx = store_tx_new(w->s, w->now);
+	int rc = change_admit(&a, &spec, world_service(w, "second"), &err);
+	store_tx_free(a.tx);
+	snprintf(refusal, sizeof(refusal), "%s", err.msg);
+	return !rc;
+}
+
+static void add_release_of_shop(struct world *w)
+{
+	struct store_tx *tx = store_tx_new(w->s, w->now);
+	struct md_release *r = store_tx_create(tx, STORE_RELEASE, "releaseofshop000000000001");
+	r->stack = xstrdup("shop");
+	r->number = 1;
+	r->state = MD_RELEASE_COMPLETED;
+	assert_int_equal(world_commit(w, tx), 0);
+}
+
+static void reader_of_staging(struct md_service_spec *s)
+{
+	data(s);
+	s->task.container->mounts.v[0].read_only = true;
+	smap_set(&s->labels, MD_LABEL_STACK, "staging");
+}
+
+static void dockers_client_gives_a_relative_folder_no_second_writer(void **)
+{
+	const struct admission docker = { .from_file = true };
+	struct world w;
+	db_with_folder(&w, true);
+	assert_true(admits(&w, docker, "staging", false)); /* No deploy of meshctl has given the label. */
+
+	add_release_of_shop(&w);
+	assert_false(admits(&w, docker, "staging", false));
+	assert_says(refusal, "belongs to stack shop");
+	assert_true(admits(&w, docker, "staging", true));
+	assert_true(admits(&w, docker, "shop", false));
+	assert_true(admits(&w, docker, NULL, false));
+	assert_true(admits(&w, client, "staging", false));
+	assert_true(admits(&w, (struct admission){ .from_file = true, .by_release = true }, "staging", false));
+
+	world_add_service(&w, "second", 1, reader_of_staging);
+	run(&w);
+	assert_false(admits(&w, docker, "staging", false));
+	assert_string_equal(deploy_as(&w, mount_of("staging", "second", "/p/data"), &files, &nothing), "stop");
+
+	/* The owner's file gives the absolute path. */
+	WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "db")->meta.id, struct md_service, s,
+	           smap_set(&s->spec.labels, FOLDER_LABEL "/data", NULL));
+	assert_true(admits(&w, docker, "staging", false));
+	world_close(&w);
+}
+
 static void stacks_that_share_a_folder_go_on_until_one_is_removed(void **)
 {
 	struct world w;
@@ -540,6 +606,7 @@ int main(void)
 		cmocka_unit_test(only_a_release_has_had_its_folders_compared),
 		cmocka_unit_test(a_volume_that_the_image_declares_is_a_last_source),
 		cmocka_unit_test(a_relative_folder_with_data_belongs_to_one_stack),
+		cmocka_unit_test(dockers_client_gives_a_relative_folder_no_second_writer),
 		cmocka_unit_test(stacks_that_share_a_folder_go_on_until_one_is_removed),
 		cmocka_unit_test(different_files_on_several_nodes_stop_a_new_service),
 	};
