@@ -16,13 +16,25 @@ static char *repository_of(const char *image)
 	return name;
 }
 
-static bool may_replace(const json_t *step, const json_t *old)
+/* Only an image that this manager has can be looked at. */
+static bool declares_volume(struct steps *s, const char *image, const char *target)
 {
-	if (!step_is(step, "service", "create"))
-		return false;
+	JSON_CLEAN found = NULL;
+	return !api_get(s->c, &found, NULL, "/images/%s/json", image) &&
+	       json_object_get(jo(found, "Config.Volumes"), target);
+}
 
+/* May the step's new service be the old one, which has had an anonymous volume at the target? */
+static bool may_replace(struct steps *s, const json_t *step, const json_t *old, const char *target)
+{
 	CLEAN_FREE char *was = repository_of(js(old, IMAGE)), *is = repository_of(js(step, IMAGE));
-	return streq(was, is);
+	if (streq(was, is))
+		return true;
+
+	const json_t *mount = list_find(jo(step, "Spec.TaskTemplate.ContainerSpec.Mounts"), "Target", target);
+	if (mount)
+		return streq(js(mount, "Type"), "volume") && !*js(mount, "Source");
+	return declares_volume(s, js(step, IMAGE), target);
 }
 
 /* Returns the copy in which the service has written this anonymous volume, or NULL. */
@@ -56,12 +68,14 @@ static bool has_own_data(const json_t *volumes, const char *service, const char 
 	return false;
 }
 
-static void refuse_if_written(struct steps *s, const json_t *volumes, const char *old, const json_t *step)
+static void refuse_if_written(struct steps *s, const json_t *volumes, const json_t *service, const json_t *step)
 {
+	const char *old = js(service, "Spec.Name");
+
 	EACH(volume, volumes) {
 		const json_t *copy = written_copy(volume, old);
 		const char *name = js(volume, "Name"), *target = target_of(volume);
-		if (!copy || has_own_data(volumes, js(step, "Name"), target))
+		if (!copy || has_own_data(volumes, js(step, "Name"), target) || !may_replace(s, step, service, target))
 			continue;
 
 		CLEAN_FREE char *key = xasprintf("data-%.8s", name);
@@ -88,13 +102,13 @@ int renames_check(struct steps *s, struct mesh_err *err)
 			continue;
 
 		EACH(step, s->list) {
-			if (!may_replace(step, old))
+			if (!step_is(step, "service", "create"))
 				continue;
 
 			int rc = listed ? 0 : api_get(s->c, &listed, err, "/_mesh/volumes");
 			if (rc)
 				return rc;
-			refuse_if_written(s, jo(listed, "Volumes"), name, step);
+			refuse_if_written(s, jo(listed, "Volumes"), old, step);
 		}
 	}
 	return 0;

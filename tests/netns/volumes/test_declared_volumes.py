@@ -132,6 +132,33 @@ def test_a_rename_stops_until_the_data_has_a_name(fresh_lab: Callable[..., Lab],
     assert lab.exec(lab.wait_running("shop_pg", 1)[0], "cat", "/data/rows").stdout == "row\n"
 
 
+def test_a_rename_with_another_image_stops_too_and_dockers_prune_leaves_the_data(fresh_lab: Callable[..., Lab]) -> None:
+    lab = fresh_lab(nodes=1, plane="nft")
+    make_image(lab, 1, "one")
+    lab.meshctl(1, "tag", "db:one", "pg:1")
+    deploy(lab, image="db:one")
+    in_task(lab, "echo row >/data/rows")
+    prune = 1, "stack", "deploy", "--prune", "--resolve-image", "never", "-c", "-", "shop"
+
+    def stack(**service: object) -> str:
+        return json.dumps({"version": "3.8", "services": {"pg": SHOP | service}})
+
+    for renamed in stack(image="pg:1"), stack(image=IMAGE, volumes=["/data"]):
+        assert "shop_pg would start without the data that shop_db has written to /data" in lab.meshctl(*prune, stdin=renamed, rc=1).stderr
+    lab.meshctl(*prune, "--dry-run", stdin=stack(image=IMAGE))
+
+    # Docker's client removes the old service first, as `service rm` does.
+    lab.docker(*prune, stdin=stack(image="pg:1"))
+    wait_for(lambda: not lab.meshctl(1, "ps", "-aq", "--filter", "name=shop_db").stdout, what="the container to go")
+    [rows] = Path(lab.state(1)).glob("volumes/*/_data/rows")
+    for client in lab.docker, lab.meshctl:
+        client(1, "volume", "prune", "-f")
+        assert rows.parents[1].name in client(1, "volume", "ls", "-q").stdout
+
+    lab.docker(*prune, stdin=json.dumps({"version": "3.8", "services": {"db": SHOP | {"image": "db:one"}}}))
+    assert in_task(lab, "cat /data/rows") == "row\n"
+
+
 @pytest.mark.long
 def test_a_drain_right_after_the_first_write_moves_the_volume(fresh_lab: Callable[..., Lab]) -> None:
     lab = fresh_lab(nodes=2, plane="nft")
