@@ -427,6 +427,16 @@ static bool has_crashed(struct watch *w)
 	return failed;
 }
 
+static void tell_wait(struct watch *w)
+{
+	const char *awaited = js(w->service, "UpdateWaitsFor");
+	CLEAN_FREE char *line = *awaited ? xasprintf("waits for %s", awaited) : NULL;
+
+	if (line || w->told_wait)
+		screen_line(&w->screen, "update", line ?: " ");
+	w->told_wait = line;
+}
+
 /* Handles the state of the service's update. */
 static int look_at_update(struct watch *w, bool converged, enum verdict *v, char *last, size_t cap,
                           struct mesh_err *err)
@@ -434,10 +444,7 @@ static int look_at_update(struct watch *w, bool converged, enum verdict *v, char
 	const char *state = js(w->service, "UpdateStatus.State"), *message = js(w->service, "UpdateStatus.Message");
 
 	*v = GO_ON;
-	const char *wait = strstr(message, "waits for ");
-	if (wait || w->told_wait)
-		screen_line(&w->screen, "update", wait ?: " ");
-	w->told_wait = wait;
+	tell_wait(w);
 
 	if (!strcmp(state, "updating")) {
 		w->rollback = false;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Assesses a service by its tasks that have failed: do they still fail, since when, and what has that done to an update? */
+#include "control/manager/orchestrator/step/update_config.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/timeout.h"
 #include "control/model/objects/cluster.h"
@@ -492,7 +493,7 @@ static void tell_paused(struct inquiry *q, const struct md_update_status *u)
 		return;
 	}
 
-	bool rollback = u->state == MD_UPDATE_ROLLBACK_PAUSED;
+	bool rollback = update_rolls_back(q->service);
 	size_t current = count_current(q);
 	struct finding *f = why_add(q, FINDING_WARNING, FOUND_UPDATE, "the %s is paused, because a new task has failed",
 	                            rollback ? "rollback" : "update");
@@ -504,14 +505,14 @@ static void tell_paused(struct inquiry *q, const struct md_update_status *u)
 
 static void tell_progress(struct inquiry *q, const struct md_update_status *u)
 {
-	const char *what = u->state == MD_UPDATE_UPDATING ? "an update" : "a rollback";
+	const char *what = update_rolls_back(q->service) ? "a rollback" : "an update";
 	struct finding *f = why_add(q, FINDING_INFO, FOUND_UPDATING, "%s has been running for %s", what,
 	                            why_span(q, q->now - u->started_at));
 	finding_evidence(f, "%zu of %llu tasks run with the new spec", count_current(q), (unsigned long long)q->wanted);
 
-	const char *waits = u->waits_at && u->message ? strstr(u->message, "waits for ") : NULL;
+	const char *waits = update_wait_of(q->service);
 	if (waits)
-		finding_evidence(f, "it %s", waits);
+		finding_evidence(f, "it waits for %s", waits);
 }
 
 void why_assess_update(struct inquiry *q)

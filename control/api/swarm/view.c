@@ -6,6 +6,7 @@
 #include "base/os/clock.h"
 #include "base/core/mem.h"
 #include "control/manager/allocator/allocator.h"
+#include "control/manager/orchestrator/step/update_config.h"
 #include "control/model/implied.h"
 #include "control/model/labels/labels.h"
 #include "control/model/network/ipam.h"
@@ -105,6 +106,8 @@ void view_service(struct jw *w, const struct store *s, const struct md_service *
 	}
 	jw_open(w, '{');
 	md_json_members(w, sch, sv, 0, job);
+	if (update_wait_of(sv))
+		jw_kstr(w, "UpdateWaitsFor", update_wait_of(sv));
 	if (status)
 		write_status(w, s, sv);
 	md_json_members(w, sch, sv, job, sch->n);

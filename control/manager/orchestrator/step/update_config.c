@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/orchestrator/step/update_config.h"
 
+#include <string.h>
+
 #include "base/os/clock.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/implied.h"
@@ -27,10 +29,17 @@ bool update_runs(const struct md_service *svc)
 	return update_state_of(svc) == MD_UPDATE_UPDATING || update_state_of(svc) == MD_UPDATE_ROLLBACK_STARTED;
 }
 
+const char *update_wait_of(const struct md_service *svc)
+{
+	const struct md_update_status *u = svc->update_status;
+	if (!u || !u->waits_at || !u->message || strlen(u->message) < u->waits_at + strlen(UPDATE_WAITS_FOR))
+		return NULL;
+	return u->message + u->waits_at + strlen(UPDATE_WAITS_FOR);
+}
+
 const struct md_update_config *update_config_of(const struct md_service *svc)
 {
-	const struct md_update_config *c =
-		update_rolls_back(update_state_of(svc)) ? svc->spec.rollback : svc->spec.update;
+	const struct md_update_config *c = update_rolls_back(svc) ? svc->spec.rollback : svc->spec.update;
 	return c ?: &update_defaults;
 }
 

@@ -4,6 +4,9 @@
 
 #include "control/model/objects/service.h"
 
+/* In the message of an update, these words stand at waits_at. */
+#define UPDATE_WAITS_FOR ": waits for "
+
 extern const struct md_update_config update_defaults;
 
 /* Returns an enum md_update_state. */

@@ -588,7 +588,7 @@ static void tell_wait(struct reconcile *rec)
 	CLEAN_BUF struct buf text = { 0 };
 	buf_printf(&text, "%.*s", (int)kept, u->message);
 	if (rec->waits)
-		buf_printf(&text, ": waits for %s", rec->waits);
+		buf_printf(&text, UPDATE_WAITS_FOR "%s", rec->waits);
 
 	if (!streq(buf_str(&text), u->message))
 		edit_status(rec, u->state, buf_str(&text))->waits_at = rec->waits ? (uint32_t)kept : 0;
