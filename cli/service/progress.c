@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/param.h>
 #include <time.h>
 #include <unistd.h>
@@ -15,11 +14,11 @@
 #include "cli/service/findings.h"
 #include "cli/service/progress.h"
 #include "cli/service/route.h"
+#include "cli/service/tally.h"
 #include "cli/core/screen.h"
 #include "cli/core/show.h"
 #include "cli/core/units.h"
 
-#define BARS_MAX 20
 #define UNREACHED " listen port loopback which-port " /* causes of findings: no client reaches the tasks */
 #define POLL_NS (200 * NS_PER_MS)
 #define FIRST_POLL_NS (10 * NS_PER_MS)
@@ -33,33 +32,6 @@
 /* A program that listens on none of its published ports is waited for as long as its node does. */
 #define SILENT_NS (60 * NS_PER_SEC)
 
-static bool wide_enough(void)
-{
-	struct winsize ws;
-
-	return ioctl(1, TIOCGWINSZ, &ws) < 0 || !ws.ws_col || ws.ws_col >= 80;
-}
-
-/* ---- states -------------------------------------------------------------------------------------- */
-
-static int state_number(const char *state)
-{
-	static const char *const states[] = { "",         "new",       "allocated", "pending",  "assigned",
-		                              "accepted", "preparing", "ready",     "starting", "running",
-		                              "complete", "shutdown",  "failed",    "rejected" };
-
-	for (size_t i = 1; i < ARRAY_SIZE(states); i++)
-		if (!strcmp(states[i], state))
-			return (int)i;
-	return 0;
-}
-#define RUNNING 9
-
-static bool terminal(const char *state)
-{
-	return state_number(state) > RUNNING;
-}
-
 struct watch {
 	struct cli *c;
 	struct screen screen;
@@ -69,251 +41,22 @@ struct watch {
 	int64_t began;  /* mono_ns */
 	const char *name;
 	json_t *service, *tasks, *nodes;
-	struct map slots; /* slot number as text -> line number */
-	bool initialized, done, rollback, bars;
+	struct tally tally;
+	bool rollback;
 	bool new_spec;         /* the user has asked for a new spec, so a rollback is a failure */
 	const json_t *before;  /* the service before that request; NULL: it was not there, or its update has begun */
 	const json_t *running; /* The keys are the ids of the tasks that ran before the request. It may be NULL. */
 	bool delivered;        /* All nodes had the change before the tasks were fetched. */
 	bool serves;           /* All nodes send clients to the tasks. */
-	int64_t idle_since; /* of a job that is not complete: since when no task of it runs or will, mono_ns; 0: one does */
-	int64_t release;   /* the number of the release that it is a step of, or 0 */
-	bool over;         /* the release has completed, and the findings are from after that */
-	json_t *step;      /* as the leader sees it; may be NULL */
-	bool completed;    /* that step has completed */
-	char failure[160]; /* of a job's newest failed task */
+	int64_t release;       /* the number of the release that it is a step of, or 0 */
+	bool over;             /* the release has completed, and the findings are from after that */
+	json_t *step;          /* as the leader sees it; may be NULL */
+	bool completed;        /* that step has completed */
 };
 
-static void overall(struct watch *w, int64_t running, int64_t want)
+static struct sample sample_of(const struct watch *w)
 {
-	char text[128], surplus[48] = "";
-
-	if (running > want)
-		snprintf(surplus, sizeof(surplus), ", and %lld to stop", (long long)(running - want));
-	snprintf(text, sizeof(text), "%s%lld out of %lld tasks%s", w->rollback ? "rolling back update: " : "",
-	         (long long)MIN(running, want), (long long)want, surplus);
-	screen_line(&w->screen, "overall progress", text);
-}
-
-/* An error in one line of at most 75 bytes. */
-static void short_error(const char *error, char out[160])
-{
-	size_t n = strlen(error);
-
-	snprintf(out, 160, "%.*s%s", n > 75 ? 74 : (int)n, error, n > 75 ? "\xe2\x80\xa6" : "");
-	for (char *p = out; *p; p++)
-		if (*p == '\n')
-			*p = ' ';
-}
-
-static void task_line(struct watch *w, const json_t *task, const char *id)
-{
-	char text[160], action[16];
-	const char *error = js(task, "Status.Err"), *state = js(task, "Status.State");
-
-	if (w->done)
-		return;
-	if (*error) {
-		short_error(error, text);
-		/* A terminal needs short lines to redraw them. The reason to wait for a volume ends with a command. */
-		screen_line(&w->screen, id, !w->screen.tty && task_awaits_volume(task) ? error : text);
-	} else if (w->screen.tty && !terminal(js(task, "DesiredState")) && !terminal(state)) {
-		snprintf(action, sizeof(action), "%-9s", state);
-		if (w->bars)
-			screen_bar(text, sizeof(text), action, state_number(state), RUNNING);
-		else
-			snprintf(text, sizeof(text), "%s", action);
-		screen_line(&w->screen, id, text);
-	}
-}
-
-/* Of the tasks in a slot (or on a node), the one with the lowest desired state is shown, then the lowest state. */
-static bool stands_before(const json_t *old, const json_t *new)
-{
-	int od = state_number(js(old, "DesiredState")), nd = state_number(js(new, "DesiredState"));
-
-	if (od != nd)
-		return od < nd;
-	return state_number(js(old, "Status.State")) <= state_number(js(new, "Status.State"));
-}
-
-/* by: "Slot" or "NodeID". The map borrows its values. */
-static void pick_tasks(const struct watch *w, const char *by, struct map *out)
-{
-	EACH(t, w->tasks) {
-		char key[64];
-		const char *node = js(t, "NodeID");
-		if (!state_number(js(t, "DesiredState")) || !state_number(js(t, "Status.State")))
-			continue;
-		if (!strcmp(by, "Slot"))
-			snprintf(key, sizeof(key), "%lld", (long long)ji(t, "Slot"));
-		else
-			snprintf(key, sizeof(key), "%s", node);
-		json_t *old = map_get(out, key);
-		if ((old && stands_before(old, t)) || (*node && !node_is_active(w->nodes, node)))
-			continue;
-		map_put(out, key, t);
-	}
-}
-
-static bool is_running(const json_t *t)
-{
-	return !terminal(js(t, "DesiredState")) && !strcmp(js(t, "Status.State"), "running");
-}
-
-static int64_t count_and_draw(struct watch *w, struct map *by, int64_t want, bool slots)
-{
-	int64_t running = 0;
-	char id[64];
-
-	/* A task may fail after the service had converged: show its line again. */
-	MAP_FOREACH(by, e)
-		if (w->done && strcmp(js(e->value, "Status.State"), "running"))
-			w->done = false;
-	MAP_FOREACH(by, e) {
-		running += is_running(e->value);
-		if (want > BARS_MAX || !*e->key)
-			continue;
-		if (slots) {
-			uintptr_t n = (uintptr_t)map_get(&w->slots, e->key);
-			if (!n) {
-				n = w->slots.count + 1;
-				map_put(&w->slots, e->key, (void *)n);
-			}
-			if ((int64_t)n > want)
-				continue;
-			snprintf(id, sizeof(id), "%d/%lld", (int)n, (long long)want);
-		} else {
-			snprintf(id, sizeof(id), "%.12s", e->key);
-		}
-		task_line(w, e->value, id);
-	}
-	return running;
-}
-
-static bool update_replicated(struct watch *w)
-{
-	json_t *r = jo(w->service, "Spec.Mode.Replicated.Replicas");
-	int64_t want = r ? json_integer_value(r) : 1;
-	struct map by = { 0 };
-	char id[48];
-
-	if (!w->initialized) {
-		screen_line(&w->screen, "overall progress", " ");
-		for (int64_t i = 1; i <= want && want <= BARS_MAX; i++) {
-			snprintf(id, sizeof(id), "%lld/%lld", (long long)i, (long long)want);
-			screen_line(&w->screen, id, " ");
-		}
-		w->initialized = true;
-	}
-	pick_tasks(w, "Slot", &by);
-	int64_t running = count_and_draw(w, &by, want, true);
-	map_fini(&by);
-	if (!w->done)
-		overall(w, running, want);
-	w->done |= running == want;
-	return running == want;
-}
-
-static bool update_global(struct watch *w)
-{
-	struct map by = { 0 };
-
-	pick_tasks(w, "NodeID", &by);
-	int64_t want = (int64_t)by.count;
-	if (!w->initialized) {
-		if (!want) {
-			map_fini(&by);
-			screen_line(&w->screen, "overall progress", "waiting for new tasks");
-			return false;
-		}
-		screen_line(&w->screen, "overall progress", " ");
-		w->initialized = true;
-	}
-	int64_t running = count_and_draw(w, &by, want, false);
-	map_fini(&by);
-	if (!w->done)
-		overall(w, running, want);
-	w->done |= running == want;
-	return running == want;
-}
-
-/* Does the task belong to the present run of the job? */
-static bool of_iteration(const struct watch *w, const json_t *t)
-{
-	return ji(t, "JobIteration.Index") == ji(w->service, "JobStatus.JobIteration.Index");
-}
-
-struct job_count {
-	int64_t complete, active;
-	int64_t failed; /* nodes on which tasks of the run have only failed */
-};
-
-static struct job_count count_job(struct watch *w)
-{
-	struct job_count n = { 0 };
-	struct map good = { 0 }, bad = { 0 };
-	const char *newest = "";
-
-	EACH(t, w->tasks) {
-		const char *state = js(t, "Status.State");
-		bool complete = !strcmp(state, "complete"),
-		     failed = !strcmp(state, "failed") || !strcmp(state, "rejected");
-		if (!of_iteration(w, t))
-			continue;
-		n.complete += complete;
-		n.active += !terminal(state);
-		if (complete || failed || !terminal(state))
-			map_put(failed ? &bad : &good, js(t, "NodeID"), t);
-		if (failed && strcmp(js(t, "CreatedAt"), newest) > 0) {
-			newest = js(t, "CreatedAt");
-			short_error(js(t, "Status.Err"), w->failure);
-		}
-	}
-	MAP_FOREACH(&bad, e)
-		n.failed += !map_has(&good, e->key);
-	map_fini(&good);
-	map_fini(&bad);
-	return n;
-}
-
-static bool update_job(struct watch *w)
-{
-	bool global = jo(w->service, "Spec.Mode.GlobalJob") != NULL;
-	int64_t want = ji(w->service, "Spec.Mode.ReplicatedJob.TotalCompletions");
-	int64_t at_once = ji(w->service, "Spec.Mode.ReplicatedJob.MaxConcurrent");
-	struct job_count n = count_job(w);
-	char text[160], action[64];
-
-	if (global)
-		want = n.complete + n.active + n.failed;
-	else if (!jo(w->service, "Spec.Mode.ReplicatedJob.TotalCompletions"))
-		want = 1;
-	if (global && !want) {
-		screen_line(&w->screen, "job progress", "waiting for tasks");
-		return false;
-	}
-	snprintf(action, sizeof(action), "%lld out of %lld complete", (long long)MIN(n.complete, want),
-	         (long long)want);
-	if (w->screen.tty && w->bars)
-		screen_bar(text, sizeof(text), action, n.complete, want);
-	else
-		snprintf(text, sizeof(text), "%s", action);
-	screen_line(&w->screen, "job progress", text);
-	if (!global) {
-		int64_t left = want - n.complete;
-		int64_t allowed = at_once ? MIN(at_once, left) : left;
-		snprintf(text, sizeof(text), "%lld out of %lld tasks", (long long)n.active,
-		         (long long)MAX(allowed, n.active));
-		screen_line(&w->screen, "active tasks", text);
-	}
-	if (*w->failure)
-		screen_line(&w->screen, "last failure", w->failure);
-	if (n.active || n.complete >= want || !*w->failure)
-		w->idle_since = 0;
-	else if (!w->idle_since)
-		w->idle_since = clock_mono_ns();
-	return n.complete >= want;
+	return (struct sample){ w->service, w->tasks, w->nodes, w->rollback };
 }
 
 /* A job with mesh.cron that this request has not started: there is nothing to wait for but its time. */
@@ -374,7 +117,7 @@ static int update_failed(struct watch *w, const char *what, const char *message,
 
 	if (api_get(w->c, &tasks, NULL, "/tasks?filters=%s", escaped) >= 0)
 		EACH(t, tasks)
-			if (terminal(js(t, "Status.State")) && *js(t, "Status.Err") &&
+			if (task_state_is_final(js(t, "Status.State")) && *js(t, "Status.Err") &&
 			    !parse_time(js(t, "CreatedAt"), &at) && at >= newest_at) {
 				newest = t;
 				newest_at = at;
@@ -406,7 +149,7 @@ static bool is_unreached(struct watch *w)
 {
 	const char *name = js(w->service, "Spec.Name");
 
-	if (!w->initialized && !jo(w->service, "Endpoint.Ports") && !routes_has_names(w->service))
+	if (!w->tally.initialized && !jo(w->service, "Endpoint.Ports") && !routes_has_names(w->service))
 		return false;
 	reporter_look(w->reporter, name, !w->over, &w->screen);
 	return reporter_find(w->reporter, name, UNREACHED);
@@ -420,7 +163,7 @@ static bool has_crashed(struct watch *w)
 	if (fetch_rest(w, NULL))
 		return true;
 	EACH(t, w->tasks) {
-		if (is_running(t) || streq(js(t, "Status.State"), "complete"))
+		if (task_runs(t) || streq(js(t, "Status.State"), "complete"))
 			return false;
 		failed = failed || streq(js(t, "Status.State"), "failed");
 	}
@@ -610,10 +353,10 @@ static bool all_run_or_complete(const struct watch *w)
 	CLEAN_MAP struct map by = { 0 };
 	size_t complete = 0, running = 0;
 
-	pick_tasks(w, jo(w->service, "Spec.Mode.Global") ? "NodeID" : "Slot", &by);
+	tally_pick_tasks(sample_of(w), &by);
 	MAP_FOREACH(&by, e) {
 		complete += streq(js(e->value, "Status.State"), "complete");
-		running += is_running(e->value);
+		running += task_runs(e->value);
 	}
 	return complete && complete + running == by.count;
 }
@@ -672,7 +415,7 @@ static bool is_new(const struct watch *w, const json_t *t)
 static bool has_new_task(const struct watch *w)
 {
 	EACH(t, w->tasks)
-		if (streq(js(t, "DesiredState"), "running") && is_running(t) && is_new(w, t))
+		if (streq(js(t, "DesiredState"), "running") && task_runs(t) && is_new(w, t))
 			return true;
 	return false;
 }
@@ -685,7 +428,7 @@ static bool kept_its_tasks(const struct watch *w)
 		bool wanted = streq(js(t, "DesiredState"), "running");
 		if (wanted && !ran_before(w, t) && node_is_active(w->nodes, js(t, "NodeID")))
 			return false;
-		if (terminal(state) && ended_recently(w, t))
+		if (task_state_is_final(state) && ended_recently(w, t))
 			return false;
 	}
 	return true;
@@ -749,19 +492,11 @@ static void on_interrupt(int)
 	interrupted = 1;
 }
 
-static bool update(struct watch *w, bool *job)
-{
-	*job = jo(w->service, "Spec.Mode.ReplicatedJob") || jo(w->service, "Spec.Mode.GlobalJob");
-	if (*job)
-		return update_job(w);
-	return jo(w->service, "Spec.Mode.Global") ? update_global(w) : update_replicated(w);
-}
-
 static int watch_loop(struct watch *w, struct mesh_err *err)
 {
 	struct poller poller = { .interval_ns = FIRST_POLL_NS };
 	int64_t converged_at = 0;
-	bool converged = false, job, stable = false, reached;
+	bool converged = false, stable = false, reached;
 	char last[256] = "", text[128];
 	enum verdict v;
 
@@ -822,16 +557,17 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 				printf("next run: %s\n", next);
 			return 0;
 		}
-		converged = update(w, &job);
+		converged = tally_show(&w->tally, &w->screen, sample_of(w));
+		bool job = service_is_job(w->service);
 		if (converged && job) {
 			if (!w->screen.quiet)
 				printf("job complete\n");
 			return 0;
 		}
-		if (w->idle_since && clock_mono_ns() - w->idle_since > GIVEN_UP_NS) {
+		if (w->tally.idle_since && clock_mono_ns() - w->tally.idle_since > GIVEN_UP_NS) {
 			reporter_look(w->reporter, js(w->service, "Spec.Name"), true, &w->screen);
 			return mesh_fail(err, MESH_E_RUNTIME,
-			                 "the job has failed, and its tasks do not start again: %s", w->failure);
+			                 "the job has failed, and its tasks do not start again: %s", w->tally.failure);
 		}
 		/* A step that ends with 0 and is not restarted, such as a migration, never converges. */
 		bool ended = w->release && !job && all_run_or_complete(w);
@@ -839,7 +575,7 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 			screen_line(&w->screen, "verify", "Its tasks have ended with exit code 0");
 			return 0;
 		}
-		rc = w->idle_since || ended ? 0 : look_at_findings(w, converged, err);
+		rc = w->tally.idle_since || ended ? 0 : look_at_findings(w, converged, err);
 		if (!rc)
 			rc = look_at_step(w, converged, err);
 		/* What happens to the tasks after their step has completed is not part of the release. */
@@ -865,7 +601,7 @@ static int watch_service(struct reporter *r, struct watch w, bool quiet, struct 
 
 	w.c = r->c;
 	w.reporter = r;
-	w.bars = wide_enough();
+	tally_init(&w.tally);
 	w.began = clock_mono_ns();
 	w.screen.tty = isatty(1);
 	w.screen.quiet = quiet;
@@ -876,7 +612,7 @@ static int watch_service(struct reporter *r, struct watch w, bool quiet, struct 
 	screen_free(&w.screen);
 	if (!rc && !quiet && !interrupted && !unreached_finding(&w))
 		routes_tell(w.c, w.service);
-	map_fini(&w.slots);
+	tally_fini(&w.tally);
 	json_decref(w.service);
 	json_decref(w.tasks);
 	json_decref(w.nodes);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: shows how far a service is from its spec, and waits until it has converged (docker's texts and bars). */
+/* Role: waits until a service has converged, and says what it waits for. tally.h shows its tasks. */
 #pragma once
 
 #include <jansson.h>
