@@ -8,10 +8,19 @@
 #include "base/core/mem.h"
 #include "base/text/path.h"
 
-typedef bool (*type_fn)(const char *type);
+typedef bool (*mount_fn)(const struct mntent *m);
 
-/* davfs2, MooseFS and mountpoint-s3 have the type "fuse" without a subtype. */
-static bool is_share(const char *type)
+/* davfs2, MooseFS and mountpoint-s3 have no subtype, and name themselves in the source. */
+static bool is_fuse_share(const char *source)
+{
+	static const char *const prefixes[] = { "http://", "https://", "mfs#", "mountpoint-s3" };
+	for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
+		if (starts_with(source, prefixes[i]))
+			return true;
+	return false;
+}
+
+static bool is_share(const struct mntent *m)
 {
 	static const char *const prefixes[] = {
 		"9p",
@@ -45,14 +54,14 @@ static bool is_share(const char *type)
 		"fuse.vmhgfs",
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
-		if (starts_with(type, prefixes[i]))
+		if (starts_with(m->mnt_type, prefixes[i]))
 			return true;
-	return streq(type, "fuse");
+	return streq(m->mnt_type, "fuse") && is_fuse_share(m->mnt_fsname);
 }
 
-static bool has_server(const char *type)
+static bool has_server(const struct mntent *m)
 {
-	return is_share(type) || starts_with(type, "fuse");
+	return is_share(m) || starts_with(m->mnt_type, "fuse");
 }
 
 static bool is_below(const char *path, const char *dir)
@@ -61,7 +70,7 @@ static bool is_below(const char *path, const char *dir)
 	return !strncmp(path, dir, n) && path[n] == '/' && path[n + 1];
 }
 
-static bool has_mount(type_fn counts, int pid, const char *top, const char *path)
+static bool has_mount(mount_fn counts, int pid, const char *top, const char *path)
 {
 	CLEAN_FREE char *table = xasprintf("/proc/%d/mounts", pid);
 	char line[16384];
@@ -71,7 +80,7 @@ static bool has_mount(type_fn counts, int pid, const char *top, const char *path
 	if (!f)
 		return false;
 	while (!found && getmntent_r(f, &m, line, sizeof(line)))
-		found = counts(m.mnt_type) && is_below(m.mnt_dir, top) &&
+		found = counts(&m) && is_below(m.mnt_dir, top) &&
 		        (streq(m.mnt_dir, path) || is_below(m.mnt_dir, path) || is_below(path, m.mnt_dir));
 	endmntent(f);
 	return found;
@@ -88,7 +97,7 @@ bool remote_share_path(const char *path)
 }
 
 /* Stops at a file server's mount, and sets remote. trusted: the path is read up to its first link, wherever that is. */
-static char *follow_links(type_fn counts, const char *path, bool trusted, bool *remote)
+static char *follow_links(mount_fn counts, const char *path, bool trusted, bool *remote)
 {
 	char target[PATH_MAX];
 	char *at = path_clean(path);

@@ -40,7 +40,7 @@ def answer(device: int, request: bytes) -> None:
 
 def main() -> None:
     device = os.open("/dev/fuse", os.O_RDWR | os.O_NONBLOCK)
-    script = f'mount -i -t fuse -o fd={device},rootmode=40000,user_id=0,group_id=0,allow_other share "$0" || exit; ' \
+    script = f'mount -i -t fuse.sshfs -o fd={device},rootmode=40000,user_id=0,group_id=0,allow_other share "$0" || exit; ' \
              'for d; do mount --bind "$0" "$d" || exit; done; echo mounted'
     mounting = subprocess.Popen(["sh", "-c", script, *sys.argv[1:]], pass_fds=[device])
     held: list[bytes] = []
