@@ -28,7 +28,7 @@
 #define EVENTS_MAX 20000 /* A round reads so many events. The kernel queues 16384. */
 #define WRITES (FAN_MODIFY | FAN_CLOSE_WRITE)
 
-/* A writer is one writable bind mount in one run of a container. */
+/* A writer is one writable bind mount or anonymous volume in one run of a container. */
 struct writer {
 	char *key, *source, *target;
 	int pid; /* It is 0 if the container has ended. */
@@ -103,20 +103,29 @@ void folder_watch_free(struct folder_watch *w)
 	free(w);
 }
 
-static void add_writer(struct folder_watch *w, const struct atask *t, const struct md_mount *m)
+/* It takes source. */
+static void add_writer(struct folder_watch *w, const struct atask *t, char *source, const char *target)
 {
-	char *source = m->read_only ? NULL : md_task_mount_path(&t->rec.task, m);
-	if (!source)
-		return;
-
 	const struct writer writer = {
-		.key = xasprintf("%s %lld %s", t->rec.task.meta.id, (long long)t->rec.started_at, m->target),
+		.key = xasprintf("%s %lld %s", t->rec.task.meta.id, (long long)t->rec.started_at, target),
 		.source = source,
-		.target = xstrdup(m->target),
+		.target = xstrdup(target),
 		.pid = t->exit_seen || t->sm.phase == TK_END ? 0 : (int)t->rec.pid,
 		.created_at = t->rec.created_at,
 	};
 	vec_push(&w->writers, writer);
+}
+
+static void add_writers(struct folder_watch *w, const struct atask *t)
+{
+	LIST_EACH(&t->rec.task.spec.container->mounts, const struct md_mount, m) {
+		char *source = m->read_only ? NULL : md_task_mount_path(&t->rec.task, m);
+		if (source)
+			add_writer(w, t, source, m->target);
+	}
+
+	LIST_EACH(&t->rec.task.status.anonymous, const struct str_pair, mounted)
+		add_writer(w, t, xasprintf("%s/%s/_data", t->a->volumes_dir, mounted->value), mounted->key);
 }
 
 void folder_watch_list_writers(struct folder_watch *w, const struct agent *a)
@@ -127,8 +136,7 @@ void folder_watch_list_writers(struct folder_watch *w, const struct agent *a)
 	MAP_FOREACH(&a->tasks, e) {
 		const struct atask *t = e->value;
 		if (t->rec.started_at && t->rec.task.spec.container)
-			LIST_EACH(&t->rec.task.spec.container->mounts, const struct md_mount, m)
-				add_writer(w, t, m);
+			add_writers(w, t);
 	}
 }
 
@@ -214,6 +222,23 @@ static int64_t mark_writers(struct folder_watch *w, struct watched *f, const cha
 	strs_clear(&f->keys);
 	f->keys = keys;
 	return since;
+}
+
+static bool is_marked(const struct folder_watch *w, const struct writer *writer)
+{
+	MAP_FOREACH(&w->marks, e)
+		if (streq(((const struct mark *)e->value)->key, writer->key))
+			return true;
+	return false;
+}
+
+bool folder_watch_mark_volume(struct folder_watch *w, const struct agent_volume *v)
+{
+	bool any_new = false;
+	VEC_EACH(&w->writers, const struct writer, writer)
+		if (writer->pid && streq(writer->source, v->mountpoint) && !is_marked(w, writer))
+			any_new |= mark(w, writer);
+	return any_new;
 }
 
 /* The kernel drops the mark of a mount that is gone. */

@@ -98,6 +98,16 @@ static void describe_folder(struct survey *s, const struct agent_volume *v, stru
 		measure(s, inside, w);
 }
 
+/* The first write to an anonymous volume causes the next survey. */
+static bool is_written_else_watched(struct survey *s, const struct agent_volume *v)
+{
+	if (volume_is_written(&s->w, v))
+		return true;
+
+	/* No event tells of a write between that look and the mark. */
+	return s->watch && folder_watch_mark_volume(s->watch, v) && volume_is_written(&s->w, v);
+}
+
 /* A file system of a server is never touched, because it may not answer. */
 static void describe(struct survey *s, const struct agent_volume *v, struct wire_volume *w)
 {
@@ -112,10 +122,11 @@ static void describe(struct survey *s, const struct agent_volume *v, struct wire
 		return;
 	w->empty = !access(v->mountpoint, F_OK) && volume_empty(v->mountpoint);
 	/* The files of its image are no data in an anonymous volume that a service may keep. */
-	if (w->anonymous && !w->empty && (v->stamp.generation || v->restored)) {
-		w->written = volume_is_written(&s->w, v);
+	if (w->anonymous && (v->stamp.generation || v->restored)) {
+		if (v->restored && !w->empty)
+			w->written_by = xstrdup(smap_get(&v->labels, ANONYMOUS_WRITTEN_BY));
+		w->written = is_written_else_watched(s, v);
 		w->empty = !w->written;
-		w->written_by = xstrdup(v->restored ? smap_get(&v->labels, ANONYMOUS_WRITTEN_BY) : NULL);
 	}
 	if (w->empty)
 		w->size = 0;

@@ -378,7 +378,7 @@ static void on_measured(void *arg, const int64_t *bytes)
 	strs_clear(&p->of_services);
 }
 
-/* The leader binds a volume only after a report, which may come ten seconds after the first write. */
+/* The leader binds a volume only after a report, which may come later than the end of the task. */
 static void spare_written(void *arg, const struct str_list *written)
 {
 	struct pruning *p = arg;

@@ -35,7 +35,7 @@ struct inventory {
 	uv_timer_t timer;
 	struct wire_volumes last;
 	struct folder_watch *watch;
-	uv_poll_t *writes;     /* It waits for the first write to a watched folder. It may be NULL. */
+	uv_poll_t *writes;     /* It waits for the first write to a watched mount. It may be NULL. */
 	uint64_t write_after;  /* The next write causes no listing before this uv_now. */
 	struct str_list looks; /* The leader wants to know what is at these paths. */
 	uint64_t armed, frozen;
@@ -183,7 +183,7 @@ static void serve_waiters(struct inventory *v, bool listed)
 	}
 }
 
-/* A machine may be lost at any moment, so the leader hears of a folder's first write at once. */
+/* A machine may be lost at any moment, so the leader hears of a mount's first write at once. */
 static void on_write(uv_poll_t *poll, int, int)
 {
 	struct inventory *v = poll->data;
