@@ -219,6 +219,16 @@ static void print_notes(struct cli *c, const json_t *answer)
 	restoring_print_note(c);
 }
 
+/* A share is no folder. An anonymous volume that is no data is listed only on its own node, as Docker does. */
+static bool is_shown(const json_t *volume, const json_t *copy, const json_t *info)
+{
+	if (*js(volume, "Path"))
+		return !jb(copy, "Shared") || jb(copy, "File");
+	if (!*js(volume, "WrittenBy") || streq(js(copy, "NodeID"), js(info, "Swarm.NodeID")))
+		return true;
+	return jb(copy, "Written") || json_array_size(jo(copy, "Bound")) || !streq(js(copy, "State"), "in use");
+}
+
 static int print_cluster(struct cli *c, const json_t *answer, struct mesh_err *err)
 {
 	JSON_CLEAN rows = json_array();
@@ -233,7 +243,7 @@ static int print_cluster(struct cli *c, const json_t *answer, struct mesh_err *e
 		return rc;
 	EACH(v, jo(answer, "Volumes"))
 		EACH(copy, jo(v, "Copies"))
-			if (!*js(v, "Path") || !jb(copy, "Shared") || jb(copy, "File")) /* A share is no folder. */
+			if (is_shown(v, copy, info))
 				json_array_append_new(rows, row_of(js(v, "Name"), copy, jo(v, "Status")));
 	merge_local(rows, local, info);
 	EACH(v, rows) {
