@@ -2,7 +2,6 @@
 """A volume that the image declares is its service's data once a task has written it."""
 import json
 import re
-import time
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -99,13 +98,17 @@ def test_a_plain_prune_keeps_a_volume_that_was_just_written(fresh_lab: Callable[
     deploy(lab, image=IMAGE, volumes=["/data"])
     lab.wait_running("shop_db", 1)
     wait_for(lambda: [c for v in lab.get(1, "/_mesh/volumes")["Volumes"] for c in v["Copies"] if c["Listed"]], what="the volume to be listed")
-    in_task(lab, "echo row >/data/rows")
+
+    # No event tells of this write, so the service is gone before it is reported.
+    [data] = Path(lab.state(1)).glob("volumes/*/_data")
+    (data / "rows").write_text("row")
     lab.meshctl(1, "service", "rm", "shop_db")
     wait_for(lambda: not lab.meshctl(1, "ps", "-aq").stdout, what="the container to go")
-    for _ in range(10):
-        assert "Deleted" not in lab.meshctl(1, "volume", "prune", "-f").stdout
-        time.sleep(0.1)
-    assert len(list(Path(lab.state(1)).glob("volumes/*/_data/rows"))) == 1
+
+    # With --all, the node waits until the leader has said which volumes services need. The filter matches none.
+    lab.meshctl(1, "volume", "prune", "-f", "--all", "--filter", "label=absent")
+    assert "Deleted" not in lab.meshctl(1, "volume", "prune", "-f").stdout
+    assert (data / "rows").exists()
 
 
 def test_a_rename_stops_until_the_data_has_a_name(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:

@@ -104,7 +104,7 @@ static void the_own_directory_may_lose_writes_in_a_power_cut(void **)
 static void a_new_directory_with_the_same_inode_is_another_one(void **)
 {
 	prove("mkdir data && echo 1 >data/rows", true);
-	in_dir("sleep 0.02 && rm -r data && mkdir data");
+	in_dir("until touch now && [ now -nt data/rows ]; do :; done && rm -r data && mkdir data");
 	assert_true(folder_proof_missing(&proof, data));
 
 	folder_proof_reset(&proof);

@@ -138,11 +138,11 @@ static bool stays_written(const char *command)
 {
 	char dir[] = "/tmp/mesh-binds-XXXXXX";
 	assert_non_null(mkdtemp(dir));
-	assert_int_equal(
-		shell("cd %s && mkdir -p binds volumes app/__pycache__ && echo code >app/main.py && sleep 0.02 && "
-	              "ln -s web:$PWD/app binds/1 && sleep 0.02 && cd app && echo 1 >__pycache__/main.pyc && %s",
-	              dir, command),
-		0);
+	assert_int_equal(shell("cd %s && mkdir -p binds volumes app/__pycache__ && echo code >app/main.py && "
+	                       "until touch now && [ now -nt app/main.py ]; do :; done && "
+	                       "ln -s web:$PWD/app binds/1 && cd app && echo 1 >__pycache__/main.pyc && %s",
+	                       dir, command),
+	                 0);
 
 	CLEAN_FREE char *volumes = xasprintf("%s/volumes", dir);
 	CLEAN_FREE char *path = xasprintf("%s/app", dir);
