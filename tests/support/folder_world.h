@@ -110,6 +110,13 @@ static inline void report(struct world *w, const char *node, int64_t size)
 	run(w);
 }
 
+/* The node says what it has at /p/data, and lists no volume. */
+static inline void tell_path(struct world *w, const char *node, struct wire_path look)
+{
+	look.path = (char *)"/p/data";
+	volumes_report(w->b, world_node(w, node)->meta.id, &(struct wire_volumes){ .paths = { &look, 1 } });
+}
+
 static inline void forget(struct world *w)
 {
 	struct store_tx *tx = store_tx_new(w->s, w->now);
@@ -136,6 +143,8 @@ static inline void start_on_n1(struct world *w, uint64_t replicas, void (*set)(s
 	node_is(w, "n2", MD_NODE_READY, MD_AVAIL_PAUSE);
 	world_add_service(w, "db", replicas, set);
 	world_add_service(w, "crowd", 5, NULL);
+	if (replicas > 1)
+		tell_path(w, "n1", (struct wire_path){ .has_files = true });
 	run(w);
 	node_is(w, "n0", MD_NODE_READY, MD_AVAIL_ACTIVE);
 	node_is(w, "n2", MD_NODE_READY, MD_AVAIL_ACTIVE);

@@ -85,6 +85,7 @@ void folder_look(const char *path, struct wire_path *out)
 	out->file = !out->absent && S_ISREG(st.st_mode);
 	out->occupied = !folder_is_empty(path);
 	out->has_files = out->occupied && folder_has_files(path);
+	out->empty = !out->absent && !out->file && !out->has_files && !folder_is_scratch(path);
 	if (out->has_files)
 		(void)folder_walk(path, LOOK_MAX, add_file, out); /* A part is enough to compare two nodes. */
 

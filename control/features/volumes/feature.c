@@ -12,6 +12,7 @@
 #include "control/features/volumes/folders/folders.h"
 #include "control/features/volumes/folders/history.h"
 #include "control/features/volumes/folders/missing.h"
+#include "control/features/volumes/folders/together.h"
 #include "control/features/volumes/moves/requests.h"
 #include "control/features/volumes/moves/mover.h"
 #include "control/features/volumes/moves/orders.h"
@@ -182,6 +183,8 @@ static void on_volume(struct volumes *v, const struct md_volume *was, const stru
 		if (!before || restamped || before->takeover != c->takeover)
 			changed = true;
 		else if (is->path && (before->empty != c->empty || before->shared != c->shared)) /* It may bind now. */
+			changed = true;
+		else if (is->path && before->reported != c->reported) /* Its replicas may move now. */
 			changed = true;
 		else if (md_volume_copy_is_written(was, before) != md_volume_copy_is_written(is, c))
 			changed = true;
@@ -358,6 +361,8 @@ static void reconcile(struct feature_ctx *c, struct reconcile *rec)
 	if (rec->mode != MD_MODE_REPLICATED)
 		return;
 
+	together_follow_writer(rec);
+
 	/* A node's report of an anonymous volume is passed over until a service has recorded the volume. */
 	if (anonymous_reconcile(rec))
 		volume_reports_again(v->reports);
@@ -371,10 +376,11 @@ static void after_services(struct feature_ctx *c)
 	update_due(c);
 }
 
-static void new_task(struct feature_ctx *, const struct md_service *svc, const struct listened *, struct md_task *t)
+static void new_task(struct feature_ctx *c, const struct md_service *svc, const struct listened *, struct md_task *t)
 {
 	strs_add_all(&t->mounted_files, &svc->mounted_files);
 	anonymous_hand_over(svc, t);
+	together_mark(c->orch->s, svc, t);
 }
 
 /* ---- placement ---- */
@@ -538,6 +544,20 @@ static bool waits_for_anonymous(struct orch *orch, const struct md_task *t)
 	return true;
 }
 
+static bool waits_for_answer(struct orch *orch, struct volumes *v, const struct md_task *t)
+{
+	const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, t->service.s);
+	struct folder_search search = { .tx = orch->tx, .disks = &v->disks };
+	if (svc)
+		together_ask(&search, svc, t);
+	if (!search.awaited)
+		return false;
+
+	CLEAN_FREE char *message = xasprintf(SEARCH_AWAITS, md_node_name(search.awaited), search.path);
+	place_wait(orch, t, MD_TASK_PENDING, message, CAUSE_NONE, NULL);
+	return true;
+}
+
 /* A slot may have begun to keep a volume since the task was created. */
 static const struct md_task *with_anonymous(struct orch *orch, const struct md_task *t)
 {
@@ -572,6 +592,8 @@ static bool place(struct feature_ctx *c, const struct md_task *t)
 	if (waits_for_move(orch, c->data, t) || waits_for_folder(orch, t) || waits_for_external(orch, t))
 		return true;
 	if (!*t->move && waits_for_writer(orch, c->data, t))
+		return true;
+	if (ID_EMPTY(t->node) && waits_for_answer(orch, c->data, t))
 		return true;
 	if (!ID_EMPTY(t->node) || !placement_matters(orch, t))
 		return false;

@@ -605,8 +605,7 @@ static bool make_plan(struct placement *pl, const struct md_service *svc, const 
 	volume_plan_wait(p, search.why);
 	why->is_brief = search.awaited;
 	if (search.awaited)
-		buf_printf(&why->text, "pending task scheduling: %s has not said yet what it has at %s",
-		           md_node_name(search.awaited), search.path);
+		buf_printf(&why->text, SEARCH_AWAITS, md_node_name(search.awaited), search.path);
 	else
 		each_claim(pl, svc, t, add_folders, p);
 

@@ -112,6 +112,7 @@ struct md_task {
 	struct str_map anonymous;      /* the anonymous volumes that it takes over from its slot: path -> name */
 	struct str_list new_folders;   /* It has left these behind in a failover, so its node may make them. */
 	struct str_list mounted_files; /* Its service has these (service.h). */
+	bool follows_writer;           /* It moves to the copy of a path that another replica writes first. */
 	enum md_replacement replacement;
 	bool old_moving;                /* Only control/migrate reads this. */
 	struct md_stop_wait *stop_wait; /* It is NULL unless a stop waits, and for that of an update. */

@@ -190,7 +190,8 @@ SCHEMA(SF(1, STR, "Path", path, 0),
        SF(8, STRS, "SameAs", same_as, 0),
        SF(9, BOOL, "Absent", absent, 0),
        SF(14, STRS, "CopyOf", copy_of, 0),
-       SF(16, U64, "Digest", digest, 0));
+       SF(16, U64, "Digest", digest, 0),
+       SF(23, BOOL, "empty", empty, SCH_INTERNAL));
 #undef T
 #define T wire_data
 SCHEMA(SF(1, U32, "Kind", kind, 0),

@@ -233,6 +233,7 @@ struct wire_path {
 	struct str_list same_as; /* The folders of these paths are the same directory, by a symbolic link or a mount. */
 	bool absent;             /* A bind mount of the path would fail. */
 	uint64_t digest;         /* Equal files have the same one (folder_digest.h). Version 0.5.0 sends 0. */
+	bool empty;              /* It is a directory on a disk of the node, without files, caches or sockets. */
 };
 struct wire_volumes {
 	SCH_LIST(struct wire_volume) volumes;

@@ -43,7 +43,7 @@ def test_advice_activates_a_node(one: Any) -> None:
 
 def test_advice_keeps_a_task_where_its_folder_is(fresh_lab: Any, tmp_path: Path) -> None:
     lab = fresh_lab(nodes=2, plane="nft")
-    restart_after(lab, f"mount -t tmpfs own {tmp_path} && mkdir {tmp_path}/data", 2)
+    restart_after(lab, f"mount -t tmpfs own {tmp_path} && mkdir {tmp_path}/data && echo page >{tmp_path}/data/index", 2)
     start(lab, "app", f"--replicas 2 --mount type=bind,src={tmp_path}/data,dst=/d IMG")
     obey(lab, "app", "mount", "--constraint-add", NODE="n2")
     wait_well(lab, "app")

@@ -3,6 +3,7 @@
 
 Each daemon has a directory of its own over /srv, as in test_folders.py."""
 import os
+import re
 from collections.abc import Callable
 from pathlib import Path
 
@@ -75,15 +76,49 @@ def test_many_folders_share_one_group(fresh_lab: Callable[..., Lab], tmp_path: P
     assert marks(lab, 1) == [len(many) - 1]
 
 
-def test_a_node_reports_a_first_write_at_once(site: Site) -> None:
-    provide(site, "/srv/first")
-    site.deploy(db=service("/srv/first:/d", placement=ON_N2))
+@pytest.mark.parametrize("mount", ["/srv/first:/d", "/srv/single/settings:/d/rows", "/d"])
+def test_a_node_reports_a_first_write_at_once(site: Site, mount: str) -> None:
+    def rows_of_db() -> list[str]:
+        return [row for row in site.listed() if row.endswith("|shop_db")]
+
+    provide(site, *re.findall(r"/srv/\w+", mount))
+    site.deploy(db=service(mount, placement=ON_N2))
     site.task("db")
-    wait_for(lambda: marks(site.lab, 2) == [1] and paths(site) == [], what="the mark")
+    wait_for(lambda: marks(site.lab, 2) == [1], what="the mark")
+    assert not rows_of_db()
 
     # The next regular listing is ten seconds away.
     site.sh("db", "echo one >/d/rows")
-    wait_for(lambda: marks(site.lab, 2) == [0], 3, "the node to read of the write")
+    wait_for(lambda: marks(site.lab, 2) == [0], 5, "the node to read of the write")
+    wait_for(rows_of_db, what="the data to be listed")
+
+
+def test_replicas_start_together_on_an_empty_path(site: Site) -> None:
+    provide(site, "/srv/pages")
+    for k in site.lab.nodes:
+        site.on_node(k, "/srv/uploads").mkdir()
+    app, web = service("/srv/uploads:/d", replicas=2), service("/srv/pages:/d", replicas=2)
+    del app["network_mode"], web["network_mode"]  # Replicas on the host's network always spread.
+    site.deploy(app=app, web=web)
+
+    first, second = site.lab.wait_running("shop_app", 2)
+    site.lab.exec(first, "sh", "-c", "echo photo >/d/photo")
+    assert site.lab.exec(second, "cat", "/d/photo").stdout == "photo\n"
+    assert len({task["NodeID"] for task in site.lab.wait_running("shop_web", 2)}) == 2
+
+
+@pytest.mark.long
+def test_replicas_follow_the_one_that_writes_a_path(site: Site) -> None:
+    provide(site, "/srv/wiki")
+    app = service("/srv/wiki:/d", replicas=2)
+    del app["network_mode"]
+    site.deploy(app=app)
+    writer, other = site.lab.wait_running("shop_app", 2)
+    assert writer["NodeID"] != other["NodeID"]
+
+    site.lab.exec(writer, "sh", "-c", "echo text >/d/page")
+    wait_for(lambda: [t["NodeID"] for t in site.lab.running("shop_app")] == [writer["NodeID"]] * 2, 60, "the other replica to move")
+    assert writer["ID"] in [t["ID"] for t in site.lab.running("shop_app")]
 
 
 def test_a_deploy_says_what_backups_gain(site: Site, tmp_path: Path) -> None:

@@ -171,10 +171,11 @@ static bool is_spread(const struct store *s, const struct md_service *svc)
 
 /* ---- the decision ---- */
 
-static bool has_shared_copy(const struct md_volume *v)
+/* A single file counts as shared only until a task has written one of its copies. */
+static bool has_shared_copy(const struct md_volume *v, bool is_written)
 {
 	LIST_EACH(&v->copies, const struct md_volume_copy, c)
-		if (c->shared)
+		if (c->shared && !(c->file && is_written))
 			return true;
 	return false;
 }
@@ -194,7 +195,9 @@ static bool is_only_read(const struct md_volume_use *use, const struct md_volume
 			has_files |= c->reported && !c->empty;
 			copies += !c->reported || !c->empty;
 		}
-	return !use->saved || has_files || copies > 1;
+
+	bool may_be_data = use->saved || (v && !v->unwritten);
+	return !may_be_data || has_files || copies > 1;
 }
 
 static bool are_apart(const struct store *s, const struct md_service *svc, const struct md_volume_use *use,
@@ -204,10 +207,10 @@ static bool are_apart(const struct store *s, const struct md_service *svc, const
 		return true;
 	if (!v)
 		return false;
-	if (has_shared_copy(v))
-		return true;
 
 	struct census census = census_of(s, svc, v);
+	if (has_shared_copy(v, census.written))
+		return true;
 	if (census.written)
 		return census.written > 1;
 	return census.all > 1 && !md_volume_copy_of(v, svc->spec.name);

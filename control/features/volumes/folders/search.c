@@ -32,7 +32,7 @@ bool search_have_same_files(const struct wire_path *a, const struct wire_path *b
 	return a->size == b->size;
 }
 
-static bool is_asked(const struct md_node *n, const struct md_task *t)
+bool search_asks(const struct md_node *n, const struct md_task *t)
 {
 	return n->status.state == MD_NODE_READY && sched_node_matches(&t->spec, n);
 }
@@ -80,7 +80,7 @@ static bool find_best(struct folder_search *x, const struct md_volume *v, const 
                       const struct wire_path **best)
 {
 	STORE_EACH(store_tx_base(x->tx), STORE_NODE, struct md_node, n) {
-		if (!is_asked(n, t))
+		if (!search_asks(n, t))
 			continue;
 
 		const struct wire_path *answer = answer_of(x, v, n);
@@ -100,7 +100,7 @@ static void note_rivals(struct folder_search *x, const struct md_volume *v, cons
 {
 	CLEAN_VEC struct advice_holders holders = { 0 };
 	STORE_EACH(store_tx_base(x->tx), STORE_NODE, struct md_node, n) {
-		const struct wire_path *answer = is_asked(n, t) ? answer_of(x, v, n) : NULL;
+		const struct wire_path *answer = search_asks(n, t) ? answer_of(x, v, n) : NULL;
 		if (answer && !search_is_better(best, answer))
 			vec_push(&holders, ((struct advice_holder){ n->meta.id, answer->size, answer->modified_at }));
 	}
@@ -122,7 +122,7 @@ static const struct md_node *choose_holder(struct folder_search *x, const struct
 	bool differ = false;
 
 	STORE_EACH(store_tx_base(x->tx), STORE_NODE, struct md_node, n) {
-		const struct wire_path *answer = is_asked(n, t) ? answer_of(x, v, n) : NULL;
+		const struct wire_path *answer = search_asks(n, t) ? answer_of(x, v, n) : NULL;
 		bool is_wanted = streq(n->meta.id, x->bound_to) || (nested && streq(n->meta.id, nested->meta.id));
 		if (is_wanted && !best->moved_from && search_is_better(answer, NULL))
 			return n;
@@ -131,7 +131,7 @@ static const struct md_node *choose_holder(struct folder_search *x, const struct
 			holder = n;
 			holders++;
 			differ |= !search_have_same_files(best, answer);
-		} else if (is_asked(n, t)) {
+		} else if (search_asks(n, t)) {
 			strs_add(&others, n->meta.id);
 		}
 	}
@@ -152,7 +152,7 @@ static void avoid_absent(struct folder_search *x, const char *path, const struct
 
 	STORE_EACH(store_tx_base(x->tx), STORE_NODE, struct md_node, n) {
 		const struct wire_path *answer =
-			is_asked(n, t) ? wire_path_at(map_get(x->disks, n->meta.id), path) : NULL;
+			search_asks(n, t) ? wire_path_at(map_get(x->disks, n->meta.id), path) : NULL;
 		if (answer && answer->absent)
 			strs_add(&lacking, n->meta.id);
 		is_somewhere |= answer && !answer->absent;
@@ -167,7 +167,7 @@ static bool add_each_copy(struct folder_search *x, const struct md_volume_use *u
 	CLEAN_VEC struct VEC(const struct md_node *) nodes = { 0 };
 	STORE_EACH(store_tx_base(x->tx), STORE_NODE, struct md_node, n) {
 		const struct wire_path *answer = wire_path_at(map_get(x->disks, n->meta.id), use->path);
-		if (is_asked(n, t) && answer && !answer->absent)
+		if (search_asks(n, t) && answer && !answer->absent)
 			vec_push(&nodes, n);
 	}
 	if (nodes.len < 2)

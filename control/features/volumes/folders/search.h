@@ -10,6 +10,9 @@
 #include "control/features/volumes/copies/wait.h"
 #include "control/model/wire/wire.h"
 
+/* The message of a waiting task takes the name of the awaited node, and the path. */
+#define SEARCH_AWAITS "pending task scheduling: %s has not said yet what it has at %s"
+
 struct folder_search {
 	struct store_tx *tx;
 	const struct map *disks; /* This comes from volumes_disks. */
@@ -23,6 +26,8 @@ struct folder_search {
 
 /* Gives each new folder of the claim a copy on its node, if there is one. */
 void search_folders(struct folder_search *x, const struct volume_claim *c);
+/* Does the node's answer count for the task? */
+bool search_asks(const struct md_node *n, const struct md_task *t);
 /* Is the answer a better place for the folder than the other one? Both may be NULL. */
 bool search_is_better(const struct wire_path *a, const struct wire_path *b);
 /* Do two nodes have the same files? One of 0.5.0 tells only their size. */
