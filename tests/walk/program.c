@@ -9,6 +9,10 @@
  *   GET  /rows                 all rows
  *   ANY  /via/HOST:PORT/PATH   the answer of that server, or 502. HOST may be a list, with commas
  *   GET  /try/HOST:PORT/PATH   "passed" or "refused"
+ *   KEEP                       has no headers, and keeps the connection: the answer to each line is "HOSTNAME"
+ *
+ * A datagram to the same port is answered with "HOSTNAME" at once, and again after 40 s. The port 100 above it, which no stack
+ * publishes, serves HTTP too.
  *
  * A file in /tmp gives an order for as long as it exists: hang, fail, sick, unready, crash.
  * Environment: RELEASE, PORT (8000), START_MS, EXIT (the status with which it ends at once), LOG (a file for its starts).
@@ -32,6 +36,8 @@
 #define CALL_S 8
 #define SHORT_CALL_S 1
 #define JOB_TRIES 90
+#define COMMAND_AFTER_S 40
+#define PRIVATE_PORT_OFFSET 100
 
 static char hostname[64];
 static atomic_int open_requests;
@@ -276,13 +282,31 @@ static int respond(const char *method, const char *path, FILE *out)
 	return 404;
 }
 
+/* The program does not wait for such a connection when it ends. */
+static void keep_connection(FILE *in)
+{
+	char line[64];
+	open_requests--;
+	setsockopt(fileno(in), SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){ 0 }, sizeof(struct timeval));
+	do
+		dprintf(fileno(in), "%s\n", hostname);
+	while (fgets(line, sizeof(line), in));
+	fclose(in);
+}
+
 static void *serve_connection(void *arg)
 {
 	FILE *in = arg;
 	char line[1024], method[8], path[512], *body;
 	size_t size;
 
-	if (fgets(line, sizeof(line), in) && sscanf(line, "%7s %511s", method, path) == 2 && read_headers(in) == 0) {
+	bool has_line = fgets(line, sizeof(line), in);
+	if (has_line && !strcmp(line, "KEEP\n")) {
+		keep_connection(in);
+		return NULL;
+	}
+
+	if (has_line && sscanf(line, "%7s %511s", method, path) == 2 && read_headers(in) == 0) {
 		FILE *out = open_memstream(&body, &size);
 		int status = respond(method, path, out);
 		fclose(out);
@@ -308,6 +332,50 @@ static void accept_all(int listener)
 	}
 }
 
+struct device {
+	int fd;
+	struct sockaddr_in6 at;
+};
+
+static void *serve_device(void *arg)
+{
+	struct device *d = arg;
+	sendto(d->fd, hostname, strlen(hostname), 0, (struct sockaddr *)&d->at, sizeof(d->at));
+	sleep(COMMAND_AFTER_S);
+	sendto(d->fd, hostname, strlen(hostname), 0, (struct sockaddr *)&d->at, sizeof(d->at));
+	free(d);
+	return NULL;
+}
+
+static void receive_all(int fd)
+{
+	struct device from = { .fd = fd };
+	char byte;
+	while (recvfrom(fd, &byte, 1, 0, (struct sockaddr *)&from.at, &(socklen_t){ sizeof(from.at) }) >= 0) {
+		pthread_t thread;
+		struct device *d = malloc(sizeof(*d));
+		if (!d)
+			abort();
+
+		*d = from;
+		if (pthread_create(&thread, NULL, serve_device, d))
+			abort();
+		pthread_detach(thread);
+	}
+}
+
+static int open_port(int type, int port)
+{
+	struct sockaddr_in6 at = { .sin6_family = AF_INET6, .sin6_port = htons(port) };
+	int fd = socket(AF_INET6, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){ 1 }, sizeof(int));
+	if (bind(fd, (struct sockaddr *)&at, sizeof(at)) || (type == SOCK_STREAM && listen(fd, 128))) {
+		perror("listen");
+		exit(1);
+	}
+	return fd;
+}
+
 /* On SIGTERM it finishes the requests that it has. */
 static int serve(void)
 {
@@ -315,22 +383,24 @@ static int serve(void)
 	sigemptyset(&term);
 	sigaddset(&term, SIGTERM);
 	sigprocmask(SIG_BLOCK, &term, NULL);
-	struct pollfd waits[2] = { { signalfd(-1, &term, SFD_CLOEXEC), POLLIN }, { -1, POLLIN } };
+	struct pollfd waits[4] = { { signalfd(-1, &term, SFD_CLOEXEC), POLLIN } };
 	if (poll(waits, 1, atoi(env("START_MS", "0"))))
 		return 0;
 
-	struct sockaddr_in6 at = { .sin6_family = AF_INET6, .sin6_port = htons(atoi(env("PORT", "8000"))) };
-	int listener = waits[1].fd = socket(AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &(int){ 1 }, sizeof(int));
-	if (bind(listener, (struct sockaddr *)&at, sizeof(at)) || listen(listener, 128)) {
-		perror("listen");
-		return 1;
-	}
+	int port = atoi(env("PORT", "8000"));
+	int datagrams = open_port(SOCK_DGRAM, port);
+	int private_listener = open_port(SOCK_STREAM, port + PRIVATE_PORT_OFFSET);
+	int listener = open_port(SOCK_STREAM, port);
+	waits[1] = (struct pollfd){ datagrams, POLLIN };
+	waits[2] = (struct pollfd){ private_listener, POLLIN };
+	waits[3] = (struct pollfd){ listener, POLLIN };
 
 	while (!waits[0].revents) {
-		poll(waits, 2, 200);
+		poll(waits, 4, 200);
 		if (told("crash"))
 			_exit(4);
+		receive_all(datagrams);
+		accept_all(private_listener);
 		accept_all(listener);
 	}
 	close(listener);

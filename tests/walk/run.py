@@ -12,7 +12,7 @@ from machines import Network
 from meshlab import BUILD, wait_for
 from released import built
 
-from . import leftovers, notices, traffic, workers
+from . import leftovers, notices, sessions, stranger, traffic, workers
 from .computer import Computer
 from .plan import KINDS, Plan, Step
 from .settle import is_broken, settle
@@ -20,8 +20,9 @@ from .site import Site, on_each
 from .steps import STEPS
 from .steps.data import join_managers
 from .steps.releases import deploy
+from .traffic import Trouble
 from .violations import KnownFault, Stuck, Violation
-from .world import Skipped, Trouble, World
+from .world import Skipped, World
 
 
 @dataclass
@@ -36,6 +37,7 @@ class Outcome:
     commands: list[str] = field(default_factory=list)
     requests: int = 0
     rows: int = 0
+    pauses: int = 0  # after which a session has gone on
     seconds: float = 0
 
 
@@ -55,6 +57,7 @@ class Walk:
         w.user.insist("backup", "configure", *w.site.repository.flags, "--at", f"{(time.gmtime().tm_hour + 12) % 24:02}:00")
         self.empty = {node: leftovers.holdings(node) for node in w.site.nodes}
         w.clients.start()
+        w.sessions.start()
 
     def deploy_all(self) -> None:
         for project in self.w.projects.values():
@@ -128,6 +131,7 @@ class Walk:
         absent = {name for p in w.projects.values() if not p.deployed for name in p.stack.full_names(p.stack.replicas)}
         w.old_leads = w.old_leads and w.has_old_leader()
         w.violations += traffic.violations(requests, w.harmed | absent)
+        w.violations += sessions.violations(list(w.sessions.breaks), list(w.clients.requests), w.troubles)
         self.judge_workers()
         notices.check_alarms(w, self.judged_until)
         self.judged_requests, self.judged_until = self.judged_requests + len(requests), now
@@ -176,7 +180,9 @@ class Walk:
             self.outcome.begun += len(group)
             if not self.stage(", beside ".join(map(str, group)), group, lambda: self.take(group)):
                 return
-        if len(self.w.deployed()) == len(self.w.projects) or self.stage("last deploy", [], self.deploy_all):
+        if len(self.w.deployed()) < len(self.w.projects) and not self.stage("last deploy", [], self.deploy_all):
+            return
+        if self.stage("a stranger's stack", [], lambda: stranger.visit(self.w)):
             self.outcome.ended = self.stage("remove all stacks", [], self.check_leftovers)
 
     def keep_evidence(self, folder: Path) -> None:
@@ -209,11 +215,13 @@ def walk(plan: Plan, known: list[KnownFault], evidence: Path, say: Callable[[str
                 one.keep_evidence(evidence)
         finally:
             one.w.clients.end()
+            one.w.sessions.ended.set()
             site.webhook.__exit__()
 
     outcome = one.outcome
     outcome.known += one.w.known_warnings
     outcome.commands = list(map(str, one.w.user.transcript))
     outcome.requests, outcome.rows = len(one.w.clients.requests), sum(len(rows.acknowledged_at) for rows in one.w.clients.rows.values())
+    outcome.pauses = one.w.sessions.resumed
     outcome.seconds = site.now()
     return outcome

@@ -205,7 +205,7 @@ def server(stack: Stack, name: str, edits: Edits) -> Service:
 def add_ways_in(stack: Stack, services: dict[str, Service], _: dict[str, Any]) -> None:
     for k, name in enumerate(stack.fronts):
         if stack.port:
-            services[name]["ports"] = [f"{stack.port + 100 * k}:8000"]
+            services[name]["ports"] = [f"{stack.port + 100 * k}:8000/{protocol}" for protocol in ("tcp", "udp")]
         if stack.host_name:
             labels(services[name])["mesh.http.port"] = "8000"
 

@@ -7,7 +7,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from . import leftovers, traffic, workers
+from . import leftovers, sessions, traffic, workers
 from .pairs import WORDS
 from .plan import Plan, Step, draw
 from .rows import Rows
@@ -134,3 +134,15 @@ def test_the_known_faults_name_what_is_drawn() -> None:
     drawn = {OLD_LEADER, *WORDS, *(step.how for seed in range(50) for step in draw(seed, 30).steps)}
     for fault in parse_known(KNOWN.read_text().splitlines()):
         assert set().union(*fault.circumstances) <= drawn, fault.name
+
+
+def test_a_session_breaks_only_with_its_task_or_by_harm() -> None:
+    broken = [sessions.Break(SHOP, "UDP session at n1", "one", 10, 50, "timed out")]
+
+    def found(text: str, began: float, *troubles: traffic.Trouble) -> int:
+        return len(sessions.violations(broken, [traffic.Request(SHOP, CALLS["web"], "n1:8080", began, began, 200, text)], troubles))
+
+    assert found("one web/1", 60) == 1
+    assert found("other web/1", 60) == found("one web/1", 40) == 0
+    assert found("one web/1", 60, traffic.Trouble(20, 30, frozenset({"shop_web"}))) == 0
+    assert found("one web/1", 60, traffic.Trouble(20, 30, frozenset({"shop_db"})), traffic.Trouble(0, 5, frozenset({"shop_web"}))) == 1

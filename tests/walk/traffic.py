@@ -30,6 +30,13 @@ class Request:
         return self.text.strip().rpartition("\n")[2]
 
 
+@dataclass(frozen=True)
+class Trouble:
+    began: float
+    ended: float
+    harmed: frozenset[str]
+
+
 def is_harmed(stack: Stack, call: Call, harmed: set[str]) -> bool:
     return not harmed.isdisjoint([EVERYTHING, *stack.full_names(call.services)])
 

@@ -13,9 +13,10 @@ from .computer import Computer
 from .pairs import features_of
 from .plan import Plan, Step
 from .rows import Saved
+from .sessions import Sessions
 from .site import Site
 from .stacks import Edits, Stack
-from .traffic import EVERYTHING
+from .traffic import EVERYTHING, Trouble
 from .user import Typed, User, Verdict, finding_line
 from .violations import OLD_LEADER, KnownFault, Violation
 
@@ -38,13 +39,6 @@ class Backup:
     latest: bool = True
 
 
-@dataclass(frozen=True)
-class Trouble:
-    began: float
-    ended: float
-    harmed: frozenset[str]
-
-
 class Skipped(Exception):
     """The step has nothing to act on."""
 
@@ -54,6 +48,7 @@ class World:
         """build has the programs under test, to which the step `upgrade` changes."""
         self.plan, self.site, self.build, self.known = plan, site, build, known
         self.user, self.clients = User(site), Clients(site, plan.stacks)
+        self.sessions = Sessions(site, plan.stacks, build)
         self.projects = {s.name: Project(s, f"/srv/{s.name}", f"/srv/{s.name}") for s in plan.stacks}
         self.lock = threading.Lock()
         self.backup: Backup | None = None
