@@ -39,7 +39,11 @@ const char *update_wait_of(const struct md_service *svc)
 
 const struct md_update_config *update_config_of(const struct md_service *svc)
 {
-	const struct md_update_config *c = update_rolls_back(svc) ? svc->spec.rollback : svc->spec.update;
+	const struct md_update_config *c = svc->spec.update;
+
+	/* A stack's rollback without settings of its own keeps the pace that its file gives to updates. */
+	if (update_rolls_back(svc) && (svc->spec.rollback || !svc->update_status->undoes))
+		c = svc->spec.rollback;
 	return c ?: &update_defaults;
 }
 

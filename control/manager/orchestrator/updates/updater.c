@@ -190,7 +190,7 @@ static void read_state(struct reconcile *rec)
 		state = MD_UPDATE_NONE;
 	rec->rolling_back = state != MD_UPDATE_NONE && update_rolls_back(rec->svc);
 	rec->updating = state == MD_UPDATE_UPDATING || state == MD_UPDATE_ROLLBACK_STARTED;
-	const struct md_update_config *c = rec->rolling_back ? rec->svc->spec.rollback : rec->svc->spec.update;
+	const struct md_update_config *c = rec->rolling_back ? update_config_of(rec->svc) : rec->svc->spec.update;
 	rec->config = c ? c : &update_defaults;
 	if (state == MD_UPDATE_PAUSED || state == MD_UPDATE_ROLLBACK_PAUSED)
 		m->paused_version = version;

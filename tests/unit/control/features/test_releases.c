@@ -455,6 +455,7 @@ static void a_rollback_has_its_own_settings_or_the_order_that_it_undoes(void **)
 		{ "", ORDER("Update", "start"), 1 },
 		{ ORDER("Update", "start"), ORDER("Update", "stop"), 0 },
 		{ ORDER("Update", "start") ORDER("Rollback", "stop"), ORDER("Update", "start"), 0 },
+		{ ",'UpdateConfig':{'Parallelism':2}", ORDER("Update", "start"), 2 },
 		{ ",'RollbackConfig':{'Order':'start-first','Parallelism':2}", "", 2 },
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
