@@ -6,7 +6,6 @@
 #include "base/os/clock.h"
 #include "base/text/path.h"
 #include "control/features/volumes/copies/claim.h"
-#include "control/manager/admission/admission.h"
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/store/restoring.h"
@@ -498,21 +497,4 @@ bool anonymous_lacks(const struct md_service *svc, const struct md_task *t)
 			return true;
 	}
 	return false;
-}
-
-void anonymous_tell(const struct admission *a, const struct md_service *old, const struct md_service_spec *spec)
-{
-	if (!old || md_labels_replaceable(&spec->labels))
-		return;
-
-	int64_t changed_at = MAX(old->spec_since, old->meta.created_at);
-	LIST_EACH(&old->slot_volumes, const struct md_slot_volume, kept) {
-		const struct md_volume *v = store_by_name(a->store, STORE_VOLUME, kept->name);
-		const struct md_volume_copy *c = md_volume_current(v);
-		if (c && !c->shared && v->meta.created_at > changed_at && !md_spec_covers(&spec->task, kept->target))
-			strs_addf(a->warnings,
-			          "what it has written to %.200s stays for its later tasks, and backups include it, as "
-			          "volume %.64s",
-			          kept->target, kept->name);
-	}
 }

@@ -10,8 +10,6 @@
 
 #include "control/manager/orchestrator/step/view.h"
 
-struct admission;
-
 /* Records, keeps and releases the service's anonymous volumes. Returns true if it has stored a new volume. */
 bool anonymous_reconcile(struct reconcile *rec);
 /* Has the services checked again that wait for this change of a volume. One of was and is may be NULL. */
@@ -22,5 +20,3 @@ void anonymous_hand_over(const struct md_service *svc, struct md_task *t);
 bool anonymous_undecided(const struct orch *orch, const struct md_service *svc, const struct md_task *t);
 /* Has the task got its node without a volume that its slot keeps? */
 bool anonymous_lacks(const struct md_service *svc, const struct md_task *t);
-/* Names the volumes that the service has begun to keep since its spec last changed. old may be NULL. */
-void anonymous_tell(const struct admission *a, const struct md_service *old, const struct md_service_spec *spec);

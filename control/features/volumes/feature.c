@@ -13,6 +13,7 @@
 #include "control/features/volumes/folders/history.h"
 #include "control/features/volumes/folders/missing.h"
 #include "control/features/volumes/folders/together.h"
+#include "control/features/volumes/gains.h"
 #include "control/features/volumes/moves/requests.h"
 #include "control/features/volumes/moves/mover.h"
 #include "control/features/volumes/moves/orders.h"
@@ -26,6 +27,7 @@
 #include "control/model/labels/labels.h"
 #include "control/model/objects/cluster.h"
 #include "control/model/objects/node.h"
+#include "control/model/stacks/history.h"
 #include "control/model/volumes/volumes.h"
 
 struct volumes {
@@ -68,6 +70,12 @@ static void warn_of_order(const struct admission *a, const struct md_service *ol
 		                      "they may: label mesh.volumes=shared, which also lets it start on any node");
 }
 
+/* The leader scales services too, and nobody reads the warnings of that. */
+static bool only_scales(const struct md_service_spec *old, const struct md_service_spec *spec)
+{
+	return md_same_but_replicas(old, spec) && !md_same_but_credentials(old, spec);
+}
+
 static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
                          struct mesh_err *err)
 {
@@ -76,12 +84,12 @@ static int admit_service(const struct admission *a, const struct md_service_spec
 	if (old && !md_labels_replaceable(&spec->labels))
 		with_kept.slot_volumes = old->slot_volumes;
 
-	anonymous_tell(a, old, spec);
+	if (old && !a->by_release && !only_scales(&old->spec, spec))
+		gains_tell(a, old, spec);
 	warn_of_order(a, old, &with_kept);
 	warn_of_writers(a, old, &next);
 	status_warn(a->tx, &next, a->warnings);
 	folders_warn(spec, a->warnings);
-	folders_tell_gains(a->store, old, spec, a->warnings);
 	external_warn(a->store, spec, a->warnings);
 
 	int rc = folders_admit(spec, err);
@@ -663,6 +671,7 @@ const struct feature volumes_feature = {
 	.admit_service = admit_service,
 	.before_update = before_update,
 	.admitted = admitted,
+	.on_deploy = gains_tell,
 	.size = sizeof(struct volumes),
 	.open = volumes_open,
 	.close = volumes_close,

@@ -88,6 +88,8 @@ struct feature {
 	void (*moves)(struct map *out, const struct store *s);
 	bool (*moves_affected)(const struct store_event *ev);
 
+	/* An admitted release gives the service this spec, which may be the one that it has. */
+	void (*on_deploy)(const struct admission *a, const struct md_service *old, const struct md_service_spec *spec);
 	/* A request does this to a stack. */
 	void (*on_stack)(struct store_tx *tx, const char *stack, enum stack_event event);
 

@@ -98,7 +98,8 @@ SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(14, STR, "path", path, SCH_INTERNAL),
        SF(15, BOOL, "unsaved", unsaved, SCH_INTERNAL),
        SF_LIST(16, "users", users, md_volume_user, SCH_INTERNAL),
-       SF(20, BOOL, "unwritten", unwritten, SCH_INTERNAL | SCH_SINCE(24)));
+       SF(20, BOOL, "unwritten", unwritten, SCH_INTERNAL | SCH_SINCE(24)),
+       SF(27, BOOL, "announced", announced, SCH_INTERNAL | SCH_SINCE(24)));
 /* Version 0.5.0 has stored the tag 17. */
 #undef T
 

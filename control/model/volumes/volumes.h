@@ -108,6 +108,7 @@ struct md_volume {
 	char *path; /* A folder (base/spec/folders.h) has its files here. It comes from a service's spec, never from a node. */
 	bool unsaved; /* The labels of its services keep the folder out of backups. */
 	bool unwritten; /* No label names the folder, and no task has written it or found it empty. So it is only watched. */
+	bool announced; /* A deploy has said that backups include it, although no spec asks for that. */
 	SCH_LIST(struct md_volume_copy) copies;
 	SCH_LIST(struct md_volume_user) users;
 	bool forgotten; /* the user has said that the next task starts on an empty volume */

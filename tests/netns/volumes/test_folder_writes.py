@@ -134,6 +134,24 @@ def test_a_deploy_says_what_backups_gain(site: Site, tmp_path: Path) -> None:
     assert "is saved" not in site.deploy(db=service("/srv/gained:/d", placement=ON_N2))
 
 
+def test_an_unchanged_deploy_says_once_what_backups_gain(site: Site, tmp_path: Path) -> None:
+    def bound() -> int:
+        return sum(bool(c["Bound"]) for v in site.lab.get(1, "/_mesh/volumes")["Volumes"] for c in v["Copies"])
+
+    provide(site, "/srv/whole", "/srv/single")
+    site.ctl("backup", "configure", *Restic(tmp_path).flags)
+    db = service("/srv/whole:/d", "/srv/single/settings:/settings", "/anonymous", placement=ON_N2)
+    site.deploy(db=db)
+    site.sh("db", "echo one | tee /d/rows /settings /anonymous/rows")
+    wait_for(lambda: bound() == 3, 30, "the bindings")
+
+    gains = ["/srv/whole is saved", "/srv/single/settings is saved", "to /anonymous stays for its later tasks, and backups include it"]
+    tried = site.ctl("stack", "deploy", "--dry-run", "--resolve-image", "never", "-c", site.folder / "stack.yml", "shop")
+    first, second = site.deploy(db=db), site.deploy(db=db)
+    assert "is up to date" in first
+    assert [[said.count(gain) for gain in gains] for said in (tried, first, second)] == [[1, 1, 1], [1, 1, 1], [0, 0, 0]]
+
+
 def test_writes_to_a_single_file_of_a_release_are_kept(site: Site, tmp_path: Path) -> None:
     def release(version: int, text: str) -> None:
         db = {**service("./users:/users", placement=ON_N2), "environment": [f"V={version}"]}

@@ -467,6 +467,22 @@ static void check(struct attempt *t, const struct stage *st)
 	}
 }
 
+/* Admission does not see a service that stays as it is, so the features hear of all services here. */
+static void tell_features(struct attempt *t, const struct stage *st)
+{
+	LIST_EACH(&t->draft.plan.services, const struct md_planned_service, p) {
+		const struct md_service *old = stack_service(st->draft, st->stack, p->spec.name);
+		if (!old)
+			continue;
+
+		CLEAN_STRS struct str_list warnings = { 0 };
+		struct admission a = st->a;
+		a.warnings = &warnings;
+		FEATURE_CALL(on_deploy, &a, old, &p->spec);
+		note_warnings(t, STORE_SERVICE, p->spec.name, &warnings, &(struct str_list){ 0 });
+	}
+}
+
 static int admit(struct attempt *t, const struct stage *st, struct mesh_err *err)
 {
 	check(t, st);
@@ -480,6 +496,7 @@ static int admit(struct attempt *t, const struct stage *st, struct mesh_err *err
 		                 "may take %u KiB: split the stack",
 		                 t->draft.bytes >> 10, RELEASE_MAX >> 10);
 
+	tell_features(t, st);
 	stage_objects(t, st);
 	bool repeats = release_repeats(st->draft, &t->draft);
 	const struct md_release *release;

@@ -8,7 +8,6 @@
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/model/objects/node.h"
-#include "control/model/volumes/backup.h"
 
 #define DATA_MAX (4 * (WIRE_DATA_MAX + 1)) /* At most this many entries of a report are read. */
 
@@ -47,32 +46,6 @@ void folders_warn(const struct md_service_spec *spec, struct str_list *warnings)
 		if (!has_bind_at(spec->task.container, target))
 			strs_addf(warnings, "label %.200s has no effect: no bind mount has the target %.200s", l->key,
 			          target);
-	}
-}
-
-void folders_tell_gains(const struct store *s, const struct md_service *old, const struct md_service_spec *spec,
-                        struct str_list *warnings)
-{
-	const struct md_backup *backup = store_get(s, STORE_BACKUP, MD_BACKUP_ID);
-	if (!backup || !old || !spec->task.container)
-		return;
-
-	LIST_EACH(&spec->task.container->mounts, const struct md_mount, m) {
-		CLEAN_FREE char *label = xasprintf(FOLDER_LABEL "%s", m->target ?: "");
-		if (!md_bind_keeps_data(m, &spec->labels) || smap_get(&spec->labels, label))
-			continue;
-
-		const struct md_volume *v = history_folder(s, spec->name, m->target);
-		if (!v || v->unwritten || !path_same(md_volume_user(v, spec->name, m->target)->source, m->source))
-			continue;
-
-		bool was_left_out = streq(smap_get(&old->spec.labels, label), "false");
-		if (was_left_out || (!v->unsaved && !md_backup_time(backup, v->name)))
-			strs_addf(
-				warnings,
-				"%.300s is saved from the next backup on. To leave it out, give the service the label "
-				"%.200s=false",
-				m->source, label);
 	}
 }
 

@@ -14,9 +14,6 @@
 [[nodiscard]] int folders_admit(const struct md_service_spec *spec, struct mesh_err *err);
 /* Adds a warning for each such label that names no bind mount. */
 void folders_warn(const struct md_service_spec *spec, struct str_list *warnings);
-/* Names each bind mount of an updated service that backups gain without a label. old may be NULL. */
-void folders_tell_gains(const struct store *s, const struct md_service *old, const struct md_service_spec *spec,
-                        struct str_list *warnings);
 /* Stores the folders and the mounted files with which the service's tasks run. disks comes from volumes_disks. */
 void folders_note(struct reconcile *rec, const struct map *disks);
 /* Has the services checked whose folders are new in a node's report. was may be NULL. */

@@ -3,7 +3,7 @@
 #include "tests/support/volume_world.h"
 
 #include "control/features/volumes/anonymous.h"
-#include "control/manager/admission/admission.h"
+#include "control/features/volumes/gains.h"
 #include "control/model/labels/stateful.h"
 
 #define S NS_PER_SEC
@@ -468,7 +468,9 @@ static size_t count_told(struct world *w)
 {
 	CLEAN_STRS struct str_list warnings = { 0 };
 	const struct md_service *db = world_service(w, "db");
-	anonymous_tell(&(struct admission){ .store = w->s, .warnings = &warnings }, db, &db->spec);
+	struct store_tx *tx = store_tx_new(w->s, w->now);
+	gains_tell(&(struct admission){ .store = w->s, .tx = tx, .warnings = &warnings }, db, &db->spec);
+	assert_int_equal(world_commit(w, tx), 0);
 	return warnings.n;
 }
 
@@ -488,7 +490,6 @@ static void an_upgrade_adopts_the_volume_of_a_running_task(void **)
 	assert_true(md_service_keeps(world_service(&w, "db"), name));
 	assert_null(task_of(&w, "db", 1));
 	assert_int_equal(count_told(&w), 1);
-	WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "db")->meta.id, struct md_service, s, s->spec_since = w.now);
 	assert_int_equal(count_told(&w), 0);
 	world_close(&w);
 }
