@@ -50,8 +50,7 @@ static int restore(struct restore *r, const struct catalog *all, const json_t *i
 	const char *from = r->recovers && !flag_given(r->c, "from") ? js(stored, "Backup") : flag_str(r->c, "from");
 
 	r->all = all;
-	if (is_in_cluster(info) && !r->recovers && restore_ask_mounts(r, err))
-		return err->code;
+	r->has_services = is_in_cluster(info) && !r->recovers;
 	if (restore_choose_backup(r, all, js(info, "Swarm.Cluster.ID"), from, err))
 		return err->code;
 	restore_print_backup(r);

@@ -25,7 +25,8 @@ struct restore {
 	bool recovers;           /* The cluster was made by a restore that is unfinished. */
 	struct str_list lacking; /* The stack had these volumes, and no backup has them. */
 	const struct catalog *all;
-	json_t *services, *listed;          /* A running cluster has these services and volumes now. */
+	bool has_services;                  /* The cluster has run since the backup, so its mounts may have changed. */
+	struct mesh_err unasked;            /* The daemon has not said what a service uses now, for this reason. */
 	struct VEC(struct saved *) renamed; /* These stand in `volumes` for saved ones that have another name now. */
 	size_t held;                        /* So many services wait for files that the backup does not have. */
 };
@@ -55,7 +56,6 @@ void restore_print_volume(const struct restore *r, const struct saved *s);
 
 /* ---- restore_renamed.c ---- */
 
-[[nodiscard]] int restore_ask_mounts(struct restore *r, struct mesh_err *err);
 /*
  * Returns s, or a copy with the name and path that its service uses now, and its former title in the tag was=. That needs
  * a folder that has moved, or the new name in --volume.
@@ -63,7 +63,7 @@ void restore_print_volume(const struct restore *r, const struct saved *s);
 const struct saved *restore_as_used_now(struct restore *r, const struct saved *state, const struct saved_list *contents,
                                         const struct saved *s);
 /* Prints both choices and fails if the service of a chosen volume has another one in its place. */
-[[nodiscard]] int restore_check_renamed(const struct restore *r, struct mesh_err *err);
+[[nodiscard]] int restore_check_renamed(struct restore *r, struct mesh_err *err);
 void restore_free_renamed(struct restore *r);
 
 /* ---- restore_cluster.c ---- */

@@ -325,36 +325,29 @@ static bool has_part(const struct parts *parts, const char *word)
 	return false;
 }
 
-static struct successor successor_of(const json_t *services, const json_t *volumes, const struct part *p)
+static void print_choices(const struct cli *c, const struct part *p, const json_t *now)
 {
-	CLEAN_FREE char *name = folder_name_or_word(p->volume);
-	CLEAN_STRS struct str_list mounts = { 0 };
+	CLEAN_FREE char *folder = *p->folder ? xasprintf("--folder %s ", p->folder) : xstrdup("");
 
-	EACH(user, jo(list_find(volumes, "Name", name), "Mounts"))
-		strs_addf(&mounts, "%s %s", js(user, "Service"), js(user, "Target"));
-	return successor_find(services, volumes, p->volume, &mounts);
+	fprintf(stderr, "Service %s now has %s at %s, in place of %s.\n", js(now, "Service"), js(now, "Source"),
+	        js(now, "Target"), p->volume);
+	fprintf(stderr, "  To fill that, on a manager or on its node: meshctl volume restore --force %s%s %s\n", folder,
+	        js(now, "Source"), c->args[c->nargs - 1]);
+	fprintf(stderr, "  To fill the former one, first let a service mount it again. Or restore under a new name.\n");
 }
 
 /* An archive does not say whose files it has, so only the user can send them to another volume. */
 static int check_still_used(struct cli *c, const struct parts *parts, struct mesh_err *err)
 {
-	JSON_CLEAN services = NULL;
-	JSON_CLEAN list = NULL;
-	if (api_get(c, &services, NULL, "/services") || api_get(c, &list, NULL, "/_mesh/volumes"))
-		return 0; /* A daemon that is no manager knows of no services. */
-
 	size_t unclear = 0;
 	LIST_EACH(parts, const struct part, p) {
-		const struct successor now = successor_of(services, jo(list, "Volumes"), p);
-		if (!now.source || has_part(parts, now.source))
+		JSON_CLEAN now = NULL;
+		if (successor_ask(c, p->volume, "", &now, err))
+			return err->code;
+		if (!*js(now, "Source") || has_part(parts, js(now, "Source")))
 			continue;
 
-		CLEAN_FREE char *folder = *p->folder ? xasprintf("--folder %s ", p->folder) : xstrdup("");
-		fprintf(stderr, "Service %s now has %s at %s, in place of %s.\n", now.service, now.source, now.target,
-		        p->volume);
-		fprintf(stderr, "  To fill that: meshctl volume restore --force %s%s %s\n", folder, now.source,
-		        c->args[c->nargs - 1]);
-		fprintf(stderr, "  To fill the former one, first let the service mount it again.\n");
+		print_choices(c, p, now);
 		unclear++;
 	}
 

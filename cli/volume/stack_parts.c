@@ -9,7 +9,6 @@
 #include "base/spec/shipped.h"
 #include "base/text/path.h"
 #include "cli/core/poller.h"
-#include "cli/volume/successor.h"
 
 #define STACK_LABEL "com.docker.stack.namespace"
 #define REPORT_WAIT_NS (3 * NS_PER_SEC)
@@ -164,13 +163,14 @@ static void note_stacks(struct choice *x, const json_t *volume, const json_t *co
 
 static void note_mounts(struct choice *x, const char *volume)
 {
-	CLEAN_STRS struct str_list mounts = { 0 };
-
-	successor_list_mounts(x->services, volume, &mounts);
-	for (size_t i = 0; i < mounts.n; i++) {
-		CLEAN_FREE char *text = xasprintf("%s %s", volume, mounts.v[i]);
-		strs_add_once(&x->left->mounts, text);
-	}
+	EACH(service, x->services)
+		EACH(m, jo(service, "Spec.TaskTemplate.ContainerSpec.Mounts")) {
+			CLEAN_FREE char *name = folder_name_or_word(js(m, "Source"));
+			CLEAN_FREE char *text =
+				xasprintf("%s %s %s", volume, js(service, "Spec.Name"), js(m, "Target"));
+			if (streq(name, volume))
+				strs_add_once(&x->left->mounts, text);
+		}
 }
 
 /* Is it one of several copies of a folder that tasks only read? */

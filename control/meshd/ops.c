@@ -191,6 +191,12 @@ static bool op_needs(void *arg, api_needs_done done, void *done_arg)
 	return (m->in_swarm || m->locked) && rpc_leader_needs(&m->leader, done, done_arg);
 }
 
+static bool op_find_successor(void *arg, const char *volume, rpc_found_fn done, void *done_arg)
+{
+	struct meshd *m = arg;
+	return rpc_leader_successor(&m->leader, volume, done, done_arg);
+}
+
 static bool op_sync_volumes(void *arg, rpc_ran_fn done, void *done_arg)
 {
 	struct meshd *m = arg;
@@ -288,6 +294,7 @@ const struct api_ops meshd_api_ops = {
 	.usage = op_usage,
 	.find_image = op_find_image,
 	.needs = op_needs,
+	.find_successor = op_find_successor,
 	.sync_volumes = op_sync_volumes,
 	.ask = op_ask,
 	.backup_open = op_backup_open,

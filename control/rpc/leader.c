@@ -144,6 +144,14 @@ struct rpc_request *rpc_leader_find(struct rpc_leader *l, const char *image, rpc
 	return start((struct request){ .leader = l, .found = done, .arg = arg }, WIRE_FIND, &msg, &msg.number);
 }
 
+struct rpc_request *rpc_leader_successor(struct rpc_leader *l, const char *volume, rpc_found_fn done, void *arg)
+{
+	struct wire_find msg = { .volume = (char *)(uintptr_t)volume };
+	if (!l->conn)
+		return NULL;
+	return start((struct request){ .leader = l, .found = done, .arg = arg }, WIRE_FIND, &msg, &msg.number);
+}
+
 struct rpc_request *rpc_leader_needs(struct rpc_leader *l, rpc_needs_fn done, void *arg)
 {
 	struct wire_find msg = { 0 };

@@ -39,6 +39,9 @@ void rpc_leader_volumes(struct rpc_leader *l, const struct wire_volumes *report,
 typedef void (*rpc_found_fn)(void *arg, const struct wire_found *found);
 struct rpc_request *rpc_leader_find(struct rpc_leader *l, const char *image, rpc_found_fn done, void *arg);
 
+/* What has a service in place of the volume with this name or path? It answers and returns as rpc_leader_find. */
+struct rpc_request *rpc_leader_successor(struct rpc_leader *l, const char *volume, rpc_found_fn done, void *arg);
+
 /* Which images do services need? It asks for some seconds, also the next leader; then done gets NULL. */
 typedef void (*rpc_needs_fn)(void *arg, const struct wire_needs *needs);
 struct rpc_request *rpc_leader_needs(struct rpc_leader *l, rpc_needs_fn done, void *arg);

@@ -152,6 +152,9 @@ struct api_ops {
 	void (*find_image)(void *arg, const char *name, api_done done, void *done_arg);
 	/* Asks which images services need. False, without a call of done: this node is in no swarm. May be NULL. */
 	bool (*needs)(void *arg, api_needs_done done, void *done_arg);
+	/* Asks the leader for the successor of a volume or path. False, without done: no leader can be asked. May be NULL. */
+	bool (*find_successor)(void *arg, const char *volume, void (*done)(void *arg, const struct wire_found *found),
+	                       void *done_arg);
 	/* Waits until the managers know this node's volumes, and it knows their users. False, without done: no swarm. */
 	bool (*sync_volumes)(void *arg, void (*done)(void *arg, int code, const struct mesh_err *err), void *done_arg);
 	/* done gets the node id as its text. */

@@ -2,9 +2,11 @@
 /*
  * Tells nodes which others have an image. The leader asks all nodes, once for all who want the same image at a time.
  * If none has it, the first who asked gets it from the registry, and the others wait for that node.
+ * The same request also asks which images services need, and for the successor of a volume.
  */
 #include "base/core/mem.h"
 #include "control/manager/store/needed_images.h"
+#include "control/manager/store/successor.h"
 #include "control/meshd/manager/finds.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
@@ -99,6 +101,16 @@ static void tell_needs(struct manager *mgr, const char *node, uint64_t number)
 		on_synced(q, 0, NULL, NULL);
 }
 
+/* ---- the successor of a volume ---- */
+
+static void tell_successor(struct manager *mgr, const char *node, const struct wire_find *w)
+{
+	SCH_LOCAL(wire_found, found);
+	found.number = w->number;
+	successor_find(manager_store(mgr), &(struct successor_question){ .saved = w->volume }, &found.successor);
+	manager_send(mgr, node, WIRE_FOUND, &found);
+}
+
 void finds_ask(struct manager *mgr, const char *node, const struct wire_find *w)
 {
 	static const struct rpc_ask_ops ops = { on_record, NULL, on_end };
@@ -106,6 +118,10 @@ void finds_ask(struct manager *mgr, const char *node, const struct wire_find *w)
 	const char *image = w->image ? w->image : "";
 	struct find *f = map_get(&mgr->finds, image);
 	mesh_id_set(a.node.s, node);
+	if (w->volume && *w->volume) {
+		tell_successor(mgr, node, w);
+		return;
+	}
 	if (!*image) {
 		tell_needs(mgr, node, w->number);
 		return;

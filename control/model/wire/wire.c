@@ -92,7 +92,15 @@ SCHEMA(SF(1, U64, "number", number, 0), SF(2, U32, "op", op, 0), SF_OBJ(3, "task
 SCHEMA(SF(1, U64, "number", number, 0), SF(2, I64, "code", code, 0), SF(3, STR, "text", text, 0));
 #undef T
 #define T wire_find
-SCHEMA(SF(1, U64, "number", number, 0), SF(2, STR, "image", image, 0));
+SCHEMA(SF(1, U64, "number", number, 0), SF(2, STR, "image", image, 0), SF(3, STR, "volume", volume, 0));
+#undef T
+#define T wire_successor
+SCHEMA(SF(1, STR, "Service", service, 0),
+       SF(2, STR, "Target", target, 0),
+       SF(3, STR, "Source", source, 0),
+       SF(4, BOOL, "HadSaved", had_saved, 0),
+       SF(5, BOOL, "SameData", same_data, 0),
+       SF(6, BOOL, "Guessed", guessed, 0));
 #undef T
 #define T wire_needs
 SCHEMA(SF(1, STRS, "images", images, 0), SF(2, STRS, "nodes", nodes, 0));
@@ -104,7 +112,8 @@ SCHEMA(SF(1, U64, "number", number, 0),
        SF(4, BOOL, "wait", wait, 0),
        SF(5, STR, "digest", digest, 0),
        SF(6, ID, "origin", origin, 0),
-       SF_PTR(7, "needs", needs, wire_needs, 0));
+       SF_PTR(7, "needs", needs, wire_needs, 0),
+       SF_OBJ(8, "successor", successor, wire_successor, 0));
 #undef T
 #define T wire_has
 SCHEMA(SF(1, STR, "id", id, 0),

@@ -104,7 +104,16 @@ struct wire_ran {
 /* A node asks which others have an image, to fetch it from them instead of its registry. */
 struct wire_find {
 	uint64_t number;
-	char *image; /* as the task names it; NULL: the node asks for wire_found.needs instead */
+	char *image;  /* as the task names it; NULL: the node asks for wire_found.needs instead */
+	char *volume; /* With this name or path the node asks for wire_found.successor instead. */
+};
+/* A service has this volume or folder in place of a saved one (control/manager/store/successor.h). */
+struct wire_successor {
+	char *service, *target;
+	char *source;   /* It is a path or the name of a volume, and NULL if there is no successor. */
+	bool had_saved; /* This mount is known to have had the saved one. */
+	bool same_data; /* The saved folder was the service's, and a node has seen it move to the source. */
+	bool guessed;   /* Nothing links the two but their stack. */
 };
 /* What the cluster needs now (control/manager/store/needed_images.h). */
 struct wire_needs {
@@ -119,6 +128,7 @@ struct wire_found {
 	char *digest;   /* with id: the image's in the repository of its name; NULL: it did not come from there */
 	node_id origin; /* the node on which a user loaded, built or pulled the image; empty: not known */
 	struct wire_needs *needs; /* NULL: not asked for, or this manager cannot tell */
+	struct wire_successor successor;
 };
 
 /* Answer of a node to the leader's call "image", whose first argument is the name. */
@@ -250,7 +260,8 @@ const struct wire_path *wire_path_at(const struct wire_volumes *report, const ch
 
 extern const struct schema wire_data_schema, wire_path_schema, wire_volume_schema, wire_volumes_schema;
 extern const struct schema wire_load_schema, wire_requests_schema, wire_loads_schema;
-extern const struct schema wire_run_schema, wire_ran_schema, wire_find_schema, wire_found_schema, wire_has_schema;
+extern const struct schema wire_run_schema, wire_ran_schema, wire_find_schema, wire_found_schema, wire_has_schema,
+	wire_successor_schema;
 extern const struct schema wire_hello_schema, wire_status_schema, wire_ack_schema, wire_welcome_schema,
 	wire_assign_schema, wire_task_schema, wire_call_schema, wire_log_line_schema, wire_end_schema;
 

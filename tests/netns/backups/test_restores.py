@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A restore brings back what it says, and the cluster knows how far it has come. n1 is the original, and n2 is a new machine."""
 import json
+import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import pytest
 from advice import obey
-from meshlab import IMAGE, Lab, wait_for
+from meshlab import IMAGE, Lab, run, wait_for
 from repository import Repository
 from restic_server import Restic
 from test_backup_copies import idle, inside, part_sites, restore
@@ -192,6 +193,7 @@ def test_a_restore_follows_a_renamed_project(fresh_lab: Callable[..., Lab], tmp_
     assert rows.read_text() == "saved\n" and not (tmp_path / "old").exists()
 
     # Nothing shows that another volume has the same data.
+    l.meshctl(1, "volume", "forget", "shop_db:/files")
     l.meshctl(1, "service", "update", "--mount-add", "src=other,dst=/files", "--replicas", "1", "shop_db")
     stop()
     rows.write_text("later")
@@ -199,6 +201,51 @@ def test_a_restore_follows_a_renamed_project(fresh_lab: Callable[..., Lab], tmp_
     assert "now has other at /files" in l.meshctl(1, "volume", "restore", "--force", "files", archive, rc=1).stderr
     run_restore("--volume", "other")
     assert (data(l, 1, "other") / "a").read_text() == "saved\n"
+
+
+@pytest.mark.long
+def test_a_backup_without_mounts_follows_a_renamed_project(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+    """Version 0.5.0 has not noted which mount had a volume."""
+    l, repo = fresh_lab(nodes=1, init=False), Restic(tmp_path)
+    form_cluster(l)
+
+    def write(project: str, text: str) -> Path:
+        (tmp_path / project / "stack.yml").write_text(json.dumps({"services": {"db": idle(volumes=["./data:/data"])}}))
+        l.meshctl(1, "stack", "deploy", "--detach=false", "-c", str(tmp_path / project / "stack.yml"), "shop")
+        inside(l, 1, "shop_db", f"echo {text} >/data/a")
+        l.meshctl(1, "service", "scale", "shop_db=0")
+        wait_for(lambda: not l.get(1, "/containers/json"), 30, "the task to end")
+        return tmp_path / project / "data/a"
+
+    def run_restore(*flags: str, rc: int = 0) -> str:
+        return backup(l, "restore", *repo.flags, "--force", "--yes", *flags, rc=rc)
+
+    (tmp_path / "old/data").mkdir(parents=True)
+    write("old", "saved")
+    backup(l, "configure", *repo.flags)
+    backup(l, "run")
+    [noted] = [tag for s in json.loads(repo.run("snapshots", "--json")) for tag in s["tags"] if tag.startswith("mount=")]
+    repo.run("tag", "--remove", noted)
+    run("chown", "-R", f"--reference={repo.folder}/config", repo.folder)
+
+    (tmp_path / "old").rename(tmp_path / "new")
+    rows = write("new", "later")
+    assert f"saved as {tmp_path}/old/data" in run_restore("--stack", "shop")
+    assert rows.read_text() == "saved\n" and not (tmp_path / "old").exists()
+
+    # A stack that is deployed anew has no earlier specs.
+    l.meshctl(1, "stack", "rm", "shop")
+    wait_for(lambda: not l.get(1, "/containers/json?all=1"), 30, "the containers to go")
+    (tmp_path / "new").rename(tmp_path / "third")
+    rows = write("third", "later")
+    refusal = run_restore("--stack", "shop", rc=1)
+    assert f"now has {rows.parent} at /data" in refusal and rows.read_text() == "later\n" and not (tmp_path / "old").exists()
+
+    [former] = re.findall(r"restore with: --volume (\S+)", refusal)
+    [(save, fill)] = re.findall(r"then run: meshctl (.*) \| meshctl (.*)", refusal)
+    run_restore("--volume", former)
+    l.meshctl(1, *fill.split(), stdin=l.meshctl(1, *save.split(), text=False).stdout, text=False)
+    assert rows.read_text() == "saved\n"
 
 
 @pytest.mark.long

@@ -174,6 +174,28 @@ def test_a_folder_is_saved_and_restored_by_its_path(site: Site, tmp_path: Path) 
     assert site.sh("db", "ls -A /d; cat /d/rows") == ["rows", "one"]
 
 
+@pytest.mark.parametrize("k", [1, 2], ids=["manager", "worker"])
+def test_an_archive_fills_no_deleted_volume_that_its_service_has_left(site: Site, tmp_path: Path, k: int) -> None:
+    former, now, archive = f"former{k}", f"now{k}", str(tmp_path / "rows.tar")
+    site.lab.create("--name", "shop_db", "--constraint", "node.role==worker", "--mount", f"src={former},dst=/d", "--stop-signal", "KILL", IMAGE, "sleep", "1000")
+    site.sh("db", "echo saved >/d/rows")
+    site.lab.meshctl(2, "volume", "backup", former, archive)
+    site.ctl("service", "scale", "shop_db=0")
+    wait_for(lambda: site.lab.meshctl(1, "volume", "forget", "shop_db:/d", rc=None).returncode == 0, what="the answer to be taken")
+    site.ctl("service", "update", "-d", "--mount-add", f"src={now},dst=/d", "shop_db")
+    wait_for(lambda: site.lab.meshctl(2, "volume", "rm", "--force", former, rc=None).returncode == 0, what="the volume to be removed")
+    wait_for(lambda: former not in site.ctl("volume", "ls", "-q"), what="the managers to forget it")
+
+    def restore(name: str, rc: int = 0) -> str:
+        return str(site.lab.meshctl(k, "volume", "restore", "--node", "n2", name, archive, rc=rc).stderr)
+
+    assert f"Service shop_db now has {now} at /d, in place of {former}." in restore(former, rc=1)
+    assert not Path(site.lab.state(2), "volumes", former).exists()
+    for name in f"chosen{k}", now:
+        restore(name)
+        assert Path(site.lab.state(2), "volumes", name, "_data/rows").read_text() == "saved\n"
+
+
 def test_tracked_files_never_cost_the_rows(site: Site, tmp_path: Path) -> None:
     def push(files: dict[str, str | Path]) -> None:
         repo.push(files)

@@ -194,8 +194,6 @@ static void write_copy(struct jw *w, const struct listing *l, const char *volume
 		jw_kbool(w, "File", true);
 	if (c.written)
 		jw_kbool(w, "Written", true);
-	if (stored->moved_from)
-		jw_kstr(w, "MovedFrom", stored->moved_from);
 	const struct wire_volume *fresh = fresh_of(l, c.node.s, volume);
 	if (fresh && fresh->modified_at)
 		jw_ktime(w, "ModifiedAt", fresh->modified_at);
@@ -261,21 +259,6 @@ static void write_stacks(struct jw *w, const struct md_volume *v)
 		jw_kstrs(w, "Stacks", &stacks);
 }
 
-static void write_mounts(struct jw *w, const struct md_volume *v)
-{
-	if (!v->users.n)
-		return;
-
-	jw_kopen(w, "Mounts", '[');
-	LIST_EACH(&v->users, const struct md_volume_user, u) {
-		jw_open(w, '{');
-		jw_kstr(w, "Service", u->service);
-		jw_kstr(w, "Target", u->target);
-		jw_close(w, '}');
-	}
-	jw_close(w, ']');
-}
-
 static void write_written_by(struct jw *w, const struct md_volume *v)
 {
 	if (!v->users.n || v->users.v->source)
@@ -320,7 +303,6 @@ static void write_volume(struct jw *w, const struct listing *l, const struct md_
 	if (v->unsaved || is_unwritten(l, v))
 		jw_kbool(w, "Unsaved", true);
 	write_stacks(w, v);
-	write_mounts(w, v);
 	write_written_by(w, v);
 	write_status(w, l, v);
 	if (backup_at)
@@ -444,6 +426,7 @@ const struct route volumes_routes[] = {
 	{ "POST", "/_mesh/volumes/{}/backup", api_volume_backup_step, 0 },
 	{ "PUT", "/_mesh/volumes/archive", api_volume_archive_check, R_BODY },
 	{ "PUT", "/_mesh/volumes/{}/restore", api_volume_restore, R_FRESH | R_BODY | R_BACKUP },
+	{ "GET", "/_mesh/volumes/{}/successor", api_volume_successor, R_FRESH },
 	{ "GET", "/_mesh/volumes", api_mesh_volume_list, R_MANAGER | R_READ_ONLY },
 	{ "POST", "/_mesh/volumes/{}/forget", api_mesh_volume_forget, R_MANAGER },
 	{ "POST", "/_mesh/volumes/{}/use", api_mesh_volume_use, R_MANAGER },
