@@ -105,6 +105,8 @@ enum cause : uint32_t {
 	CAUSE_TOO_OLD,
 	/* The leader does not hear a node's daemon, but other nodes reach its machine. */
 	CAUSE_MACHINE_ANSWERS,
+	/* A task waits for the end of a task of a removed service of the same name. */
+	CAUSE_AWAITS_NAMESAKE,
 };
 
 /* Our child programs name a cause by a line of their standard error: this, and its number. */

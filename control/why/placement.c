@@ -432,7 +432,7 @@ static void tell_pending(struct inquiry *q, const struct md_task *t, size_t coun
 		why_await_boot(q, f, home);
 	} else if (t->status.cause == CAUSE_AWAITS_MEMBER) {
 		tell_member_waits(q, t);
-	} else if (t->status.cause == CAUSE_MACHINE_ANSWERS) {
+	} else if (t->status.cause == CAUSE_AWAITS_NAMESAKE && err) {
 		tell_unstopped(q, t, err);
 	} else if (md_task_awaits_volume(t)) {
 		tell_volume(q, t->status.cause == CAUSE_AWAITS_MOVE ? FINDING_INFO : severity, t);

@@ -105,6 +105,7 @@ SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(46, STRS, "mounted_files", mounted_files, SCH_INTERNAL),
        SF(71, BOOL, "follows_writer", follows_writer, SCH_INTERNAL | SCH_SINCE(24)),
        SF(43, BOOL, "stays", stays, SCH_INTERNAL),
+       SF(73, BOOL, "was_single", was_single, SCH_INTERNAL | SCH_SINCE(24)),
        SF(44, ID, "home", home, SCH_INTERNAL),
        SF(45, U32, "homing", homing, SCH_INTERNAL));
 #undef T

@@ -131,6 +131,7 @@ struct md_task {
 	bool stays;                    /* it gets no successor while its machine shuts down */
 	node_id home;                  /* where its slot ran before a shutdown; may be empty */
 	enum md_homing homing;
+	bool was_single; /* Its service was scaled out from it alone, and its daemon has been out of reach since. */
 };
 
 /* The addresses of a task that was stopped on purpose (control/manager/allocator/former.h). It has the task's id. */

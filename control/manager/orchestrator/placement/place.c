@@ -201,7 +201,8 @@ static void wait_for_namesake(struct orch *orch, const struct md_service *svc, c
 	CLEAN_FREE char *why = NULL;
 	if (n && md_node_answers(n))
 		why = md_replace_why(svc, old, n, store_node_ref(orch->s, n->meta.id, NULL));
-	place_wait(orch, t, MD_TASK_PENDING, LOST_AWAITS_NAMESAKE, why ? CAUSE_MACHINE_ANSWERS : CAUSE_NONE, why);
+	place_wait(orch, t, MD_TASK_PENDING, "waiting for the task of the removed service to end",
+	           CAUSE_AWAITS_NAMESAKE, why);
 }
 
 /* Places v[0..n), tasks of one spec. */

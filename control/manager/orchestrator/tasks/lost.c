@@ -134,6 +134,8 @@ static bool was_single(struct orch *orch, const struct md_service *svc, const st
 {
 	if (md_service_mode_of(&svc->spec) != MD_MODE_REPLICATED)
 		return false;
+	if (t->was_single)
+		return true;
 
 	int64_t since = absence_of(orch, t->node.s, orch->now)->since;
 	struct store_list all = store_tasks_of_service(orch->s, svc->meta.id);
@@ -146,6 +148,20 @@ static bool was_single(struct orch *orch, const struct md_service *svc, const st
 	struct md_service single = *svc;
 	single.spec.mode.replicated = &(struct md_replicated){ .replicas = { .set = true, .v = 1 } };
 	return md_runs_once(&single);
+}
+
+/* The next leader does not know since when the node is silent, so the task keeps the answer of was_single. */
+static void note_single(struct reconcile *rec, struct view *v, bool unheard)
+{
+	bool single = unheard && v->t->was_single;
+	if (unheard && md_service_wanted(rec->svc) > 1)
+		single = was_single(rec->orch, rec->svc, v->t);
+	if (single == v->t->was_single || store_level(rec->orch->s) < STORE_LEVEL_DATA)
+		return;
+
+	struct md_task *e = orch_edit_task(rec->orch, v->t->meta.id);
+	e->was_single = single;
+	v->t = e;
 }
 
 static bool runs_once(struct orch *orch, const struct md_service *svc, const struct md_task *t)
@@ -209,7 +225,9 @@ static void mark_view(struct reconcile *rec, const struct slot *s, struct view *
 		return;
 
 	bool absent = md_node_absent(v->node);
-	if (!absent && !orch_absence(rec->orch, node)->missed)
+	bool unheard = absent || orch_absence(rec->orch, node)->missed;
+	note_single(rec, v, unheard);
+	if (!unheard)
 		return;
 	if (absent && !map_has(decided, node))
 		map_put(decided, node, gives_up(rec, v->node) ? &yes : &no);
@@ -306,7 +324,7 @@ const struct md_task *lost_namesake(struct orch *orch, const struct md_service *
 		/* A service that has begun has given the old task up, also if its machine answers again. */
 		if (t->status.state >= MD_TASK_ASSIGNED)
 			return NULL;
-		waited = waited || streq(t->status.message, LOST_AWAITS_NAMESAKE);
+		waited = waited || t->status.cause == CAUSE_AWAITS_NAMESAKE;
 	}
 
 	const struct md_task *old = unheard_namesake(orch, svc);

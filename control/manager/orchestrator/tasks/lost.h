@@ -5,9 +5,6 @@
 #include "control/manager/orchestrator/orchestrator.h"
 #include "control/model/nodes/replace.h"
 
-/* The status message of a task that waits for lost_namesake. */
-#define LOST_AWAITS_NAMESAKE "waiting for the task of the removed service to end"
-
 struct reconcile;
 struct slot;
 struct view;

@@ -296,6 +296,108 @@ static void scaling_out_and_back_keeps_the_task_that_cannot_be_stopped(void **)
 	assert_int_equal(on_node(&c->w, "n1"), 1);
 }
 
+/* ---- a change of the leader ---- */
+
+/* These times fall into each stage of a node's silence. */
+static const int64_t moments[] = { TICK, 2 * SEC, 6 * SEC, 12 * SEC, 40 * SEC };
+
+static void a_new_leader_keeps_the_task_of_a_service_that_was_scaled_out(void **)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(moments); i++) {
+		if (i)
+			teardown(NULL);
+		struct cluster *c = cluster(3);
+		start(c, "worker", 1, NULL);
+		stop_daemon(c, 1);
+		set_available(c, 1, MD_AVAIL_PAUSE);
+		run(c, moments[i]);
+		world_update(&c->w, "worker", two_replicas);
+		run(c, SEC);
+		lead(c);
+		run(c, 40 * SEC);
+		assert_int_equal(tasks(c, "worker"), 2);
+
+		world_update(&c->w, "worker", one_replica);
+		lead(c);
+		run(c, 40 * SEC);
+		assert_int_equal(tasks(c, "worker"), 1);
+		assert_int_equal(on_node(&c->w, "n1"), 1);
+	}
+}
+
+static void a_task_is_one_of_several_once_its_daemon_is_back(void **)
+{
+	struct cluster *c = cluster(3);
+	start(c, "worker", 1, NULL);
+	stop_daemon(c, 1);
+	run(c, 20 * SEC);
+	world_update(&c->w, "worker", two_replicas);
+	run(c, SEC);
+	connect_node(c, 1);
+	run(c, 5 * SEC);
+
+	stop_daemon(c, 1);
+	run(c, 40 * SEC);
+	assert_int_equal(tasks(c, "worker"), 3);
+}
+
+static void no_new_leader_replaces_what_runs_once(void **)
+{
+	for (size_t i = 0; i < 2 * ARRAY_SIZE(moments); i++) {
+		if (i)
+			teardown(NULL);
+		struct cluster *c = cluster(3);
+		start(c, "worker", 1, publish);
+		start(c, "hasty", 1, NULL);
+		label(c, "hasty", MD_LABEL_REPLACE_AFTER, "1s");
+		start(c, "job", 1, is_job);
+		start(c, "shards", 2, has_volume);
+		start(c, "members", 2, is_member);
+		size_t before = store_count(c->w.s, STORE_TASK);
+
+		/* A daemon that hangs leaves its connection open. */
+		if (i % 2)
+			c->link[1] = NO_LEADER;
+		else
+			stop_daemon(c, 1);
+		for (int leaders = 0; leaders < 2; leaders++) {
+			run(c, moments[i / 2]);
+			lead(c);
+		}
+		run(c, 40 * SEC);
+		assert_int_equal(status(c, 1)->state, MD_NODE_DOWN);
+		assert_int_equal(store_count(c->w.s, STORE_TASK), before);
+
+		connect_node(c, 1);
+		run(c, 5 * SEC);
+		assert_int_equal(store_count(c->w.s, STORE_TASK), before);
+		assert_int_equal(on_node(&c->w, "n1"), 5);
+	}
+}
+
+static void a_new_leader_starts_no_new_version_beside_a_job_or_a_member(void **)
+{
+	struct cluster *c = cluster(3);
+	start(c, "job", 1, is_job);
+	start(c, "member", 1, is_member);
+	stop_daemon(c, 1);
+	run(c, 20 * SEC);
+	world_update(&c->w, "job", image2);
+	world_update(&c->w, "member", image2);
+	for (size_t i = 0; i < ARRAY_SIZE(moments); i++) {
+		run(c, moments[i]);
+		lead(c);
+	}
+	run(c, 100 * SEC);
+	assert_running(&c->w, "job", "bb:2", 0);
+	assert_running(&c->w, "member", "bb:2", 0);
+
+	connect_node(c, 1);
+	run(c, 5 * SEC);
+	assert_running(&c->w, "job", "bb:2", 1);
+	assert_running(&c->w, "member", "bb:2", 1);
+}
+
 /* ---- the ports of members ---- */
 
 static void member_on_network(struct md_service_spec *s)
@@ -370,6 +472,10 @@ int main(void)
 		T(a_drain_ends_the_wait_for_a_namesake),
 		T(a_namesake_on_a_silent_machine_is_given_up_for_good),
 		T(scaling_out_and_back_keeps_the_task_that_cannot_be_stopped),
+		T(a_new_leader_keeps_the_task_of_a_service_that_was_scaled_out),
+		T(a_task_is_one_of_several_once_its_daemon_is_back),
+		T(no_new_leader_replaces_what_runs_once),
+		T(a_new_leader_starts_no_new_version_beside_a_job_or_a_member),
 		T(a_member_awaits_the_ports_that_belong_to_no_role),
 		T(any_port_stands_in_for_one_that_the_kernel_chose),
 #undef T
