@@ -17,6 +17,7 @@
 #include "control/manager/orchestrator/tasks/lost.h"
 #include "control/manager/orchestrator/step/state.h"
 #include "control/migrate/conversions.h"
+#include "control/manager/store/standby_ages.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
 #include "control/model/volumes/stamp.h"
@@ -84,6 +85,7 @@ struct move_node {
 struct moves {
 	struct world w;
 	struct move_node nodes[NODES];
+	struct standby_ages ages;
 	struct writes writes;
 	struct heads heads[VOLUMES];
 	bool traces;
@@ -661,6 +663,7 @@ static inline void tick(struct moves *x)
 {
 	uint64_t verdicts = x->w.b->verdicts;
 	x->w.now += TICK;
+	x->ages.mono_ns += TICK;
 	for (int k = 0; k < NODES; k++) {
 		containers_crash(x, &x->nodes[k]);
 		leader_hears(x, &x->nodes[k]);
@@ -684,6 +687,7 @@ static inline void run_s(struct moves *x, int seconds)
 static inline void new_leader(struct moves *x)
 {
 	world_new_leader(&x->w);
+	orch_standby_ages(x->w.b, &x->ages);
 	for (int k = 0; k < NODES; k++) {
 		x->nodes[k].fresh = true;
 		x->nodes[k].presence = (struct presence){ .heard_at = x->w.now };
@@ -692,11 +696,19 @@ static inline void new_leader(struct moves *x)
 
 #define EDIT_NODE(x, k, change) WORLD_EDIT(&(x)->w, STORE_NODE, (x)->nodes[k].id, struct md_node, n, change)
 
+static inline void count_ages(void *arg, const struct store_event *ev)
+{
+	struct moves *x = arg;
+	standby_ages_event(&x->ages, ev, x->w.now);
+}
+
 /* Nodes n0 to n3, of which only n0 takes tasks until moves_spread. */
 static inline void moves_open(struct moves *x, uint64_t seed)
 {
 	*x = (struct moves){ .pass_ticks = 5 };
 	world_open(&x->w, seed);
+	store_watch(x->w.s, count_ages, x);
+	orch_standby_ages(x->w.b, &x->ages);
 	while (x->writes.len <= FOREIGN)
 		vec_push(&x->writes, (struct write){ 0 });
 	WORLD_EDIT(&x->w, STORE_CLUSTER, store_cluster(x->w.s)->meta.id, struct md_cluster, c,
@@ -740,6 +752,7 @@ static inline void moves_close(struct moves *x)
 		vec_fini(&x->heads[v]);
 	vec_fini(&x->writes);
 	world_close(&x->w);
+	standby_ages_fini(&x->ages);
 }
 
 /* What the API does. node < 0: cancel. */

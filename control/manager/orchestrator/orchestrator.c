@@ -366,6 +366,11 @@ void orch_free(struct orch *orch)
 	free(orch);
 }
 
+void orch_standby_ages(struct orch *orch, const struct standby_ages *ages)
+{
+	orch->standby_ages = ages;
+}
+
 bool orch_pending(const struct orch *orch)
 {
 	return orch->dirty.count || orch->nets.count || orch->fresh.count || orch->loose.count || !next_due(orch) ||

@@ -21,6 +21,9 @@ void orch_free(struct orch *orch);
 /* How to read the time zones of jobs that run by the clock (zone_load). Without it they can only use UTC. */
 typedef int (*orch_zone_fn)(const char *name, struct zone **out, struct mesh_err *err);
 void orch_zones(struct orch *orch, orch_zone_fn load);
+/* Lends it the manager's ages of standbys, which must outlive it. Without them it relies on the wall clock. */
+struct standby_ages;
+void orch_standby_ages(struct orch *orch, const struct standby_ages *ages);
 /* Is there something for orch_step to do? */
 bool orch_pending(const struct orch *orch);
 /*

@@ -156,6 +156,7 @@ static void decide(struct manager *mgr)
 	struct turn_piece piece;
 	turn_begin(&piece, "decide", NULL);
 	struct store_tx *tx = store_tx_new(mgr->store, clock_wall_ns());
+	mgr->standby_ages.mono_ns = clock_mono_ns();
 	step_dispatcher(mgr, tx);
 	mgr->orch_at = orch_step(mgr->orch, tx);
 	busy_ask(mgr);
@@ -324,6 +325,7 @@ static void begin_to_lead(struct manager *mgr)
 	mgr->orch = orch_new(mgr->store, &mgr->m->rng);
 	orch_zones(mgr->orch, load_zone);
 	orch_may_ask(mgr->orch);
+	orch_standby_ages(mgr->orch, &mgr->standby_ages);
 	mgr->knows = mgr->tells = false;
 	store_watch(mgr->store, on_store, mgr);
 	mgr->jobs = open_jobs(mgr);

@@ -4,6 +4,7 @@
 
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/orchestrator/orchestrator.h"
+#include "control/manager/store/standby_ages.h"
 #include "control/meshd/manager/peers.h"
 #include "control/rpc/relay.h"
 
@@ -38,6 +39,7 @@ struct manager {
 	struct forward *forward;
 	struct mux *mux;
 	struct relay relay;
+	struct standby_ages standby_ages;
 	struct rpc_pending forwards; /* forward_uv.c */
 	struct rpc_pending tours;    /* hand_over_uv.c */
 	struct rpc_pending claims;   /* clones_uv.c */

@@ -115,6 +115,10 @@ static void tune(struct manager *mgr)
 static void on_store(void *arg, const struct store_event *ev)
 {
 	struct manager *mgr = arg;
+	if (ev->object == STORE_VOLUME) {
+		mgr->standby_ages.mono_ns = clock_mono_ns();
+		standby_ages_event(&mgr->standby_ages, ev, clock_wall_ns());
+	}
 	if (ev->object == STORE_CLUSTER) {
 		mark_level(mgr);
 		tune(mgr);
@@ -359,6 +363,7 @@ static void on_timer_closed(uv_handle_t *h)
 	disp_free(mgr->disp);
 	ca_server_free(mgr->ca);
 	store_free(mgr->store);
+	standby_ages_fini(&mgr->standby_ages);
 	seal_key_free(mgr->key);
 	relay_fini(&mgr->relay);
 	vec_fini(&mgr->open);

@@ -126,6 +126,8 @@ static void back_up(const struct moves *x, struct buf *saved)
 static void restore(struct moves *x, const struct buf *saved)
 {
 	struct store *s = store_new(), *lost = x->w.s;
+	standby_ages_fini(&x->ages);
+	store_watch(s, count_ages, x);
 	assert_int_equal(store_snapshot_decode(s, saved->data, saved->len, NULL), 0);
 	struct store_tx *tx = store_tx_new(s, x->w.now);
 	alone_begin(tx, &(struct alone){ x->nodes[0].id, 1, "172.31.0.1:2377" }, &x->w.rng);

@@ -190,6 +190,34 @@ static void set_clock_back(struct moves *x, int seconds)
 		x->nodes[k].presence.heard_at = x->w.now;
 }
 
+static void a_clock_that_is_set_back_a_little_makes_no_standby_younger(void **)
+{
+	for (int leader_changes = 0; leader_changes < 2; leader_changes++) {
+		struct moves x;
+		with_standby(&x, "auto");
+		x.error = "no space left";
+		run_s(&x, 10);
+		set_clock_back(&x, 4);
+		if (leader_changes)
+			new_leader(&x);
+		run_s(&x, 7);
+		lose_machine(&x, 0);
+		assert_no_failover(&x, "older than the silence");
+	}
+
+	/* A standby that is recent enough still takes over. */
+	struct moves x;
+	int standby = with_standby(&x, "auto");
+	x.error = "no space left";
+	run_s(&x, 8);
+	set_clock_back(&x, 4);
+	new_leader(&x);
+	lose_machine(&x, 0);
+	run_s(&x, 30);
+	assert_that(&x, runs_on(&x, "db", 1) == standby);
+	moves_close(&x);
+}
+
 static void a_standby_of_unknown_age_does_not_take_over(void **)
 {
 	struct moves x;
@@ -198,7 +226,7 @@ static void a_standby_of_unknown_age_does_not_take_over(void **)
 	run_s(&x, 30);
 	set_clock_back(&x, 25);
 	lose_machine(&x, 0);
-	assert_no_failover(&x, "the leader's clock was set back");
+	assert_no_failover(&x, "older than the silence");
 
 	/* The clock of the next leader is behind, and has caught up before the machine is lost. */
 	with_standby(&x, "auto");

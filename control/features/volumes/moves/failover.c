@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/moves/failover.h"
 
-#include <stdckdint.h>
-
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/moves/fences.h"
 #include "control/manager/store/notices.h"
+#include "control/manager/store/standby_ages.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/volumes/standby.h"
 
@@ -18,30 +17,34 @@ static struct md_volume_copy *edit_copy(struct store_tx *tx, const char *name, c
 
 /* ---- the clock ---- */
 
-void failover_doubt_ages(struct mover *mv, int64_t last_step)
+/* Returns the seen_at that gives the standby its age by today's wall clock. */
+static int64_t true_seen_at(const struct mover *mv, const struct md_volume *stored, const struct md_volume_copy *c)
+{
+	/* This manager may have been stopped while the clock was set back, so its own count may be too low. */
+	if (stored->meta.updated_at > mv->now + CLOCK_SLACK_NS)
+		return FAILOVER_AGE_UNKNOWN;
+
+	const struct standby_ages *ages = mv->orch->standby_ages;
+	int64_t age = ages ? standby_ages_get(ages, stored, c) : 0;
+	if (!age || c->seen_at <= mv->now - age + FAILOVER_JITTER_NS)
+		return c->seen_at;
+	return MAX(mv->now - age, FAILOVER_AGE_UNKNOWN);
+}
+
+void failover_correct_ages(struct mover *mv)
 {
 	STORE_EACH(mv->s, STORE_VOLUME, struct md_volume, stored) {
-		bool set_back = MAX(last_step, stored->meta.updated_at) > mv->now + CLOCK_SLACK_NS;
-		if (!set_back)
-			continue;
-
 		LIST_EACH(&stored->copies, const struct md_volume_copy, was) {
 			const struct md_volume_copy *c =
 				md_volume_copy_on(volume_get(mv->tx, stored->name), was->node.s);
-			if (c && c->role == COPY_STANDBY && c->seen_at != FAILOVER_AGE_UNKNOWN)
-				edit_copy(mv->tx, stored->name, c->node.s)->seen_at = FAILOVER_AGE_UNKNOWN;
+			if (!c || c->role != COPY_STANDBY)
+				continue;
+
+			int64_t seen_at = true_seen_at(mv, stored, c);
+			if (seen_at != c->seen_at)
+				edit_copy(mv->tx, stored->name, c->node.s)->seen_at = seen_at;
 		}
 	}
-}
-
-/* The leader notices a clock that is set back only by its steps. So one is due when the standby has become too old. */
-static int64_t stale_at(const struct mover *mv, const struct standby_set *set)
-{
-	const struct md_volume_copy *c = md_volume_standby(volume_get(mv->tx, set->group.volumes.v[0]));
-	int64_t at;
-	if (!set->failover || !c || ckd_add(&at, c->seen_at, set->max_age_ns) || at <= mv->now)
-		return INT64_MAX;
-	return at;
 }
 
 /* ---- the conditions ---- */
@@ -318,7 +321,7 @@ int64_t failover_decide(struct mover *mv, const struct standby_set *set, bool lo
 {
 	const struct str_list *names = &set->group.volumes;
 	struct mesh_err err = { 0 };
-	int64_t due = stale_at(mv, set);
+	int64_t due = INT64_MAX;
 
 	size_t allowed = 0;
 	for (size_t i = 0; i < names->n; i++) {

@@ -20,8 +20,11 @@
 /* A standby has this as seen_at until its next pass. Every version takes it for too old. */
 #define FAILOVER_AGE_UNKNOWN (-1)
 
-/* Forgets the ages of standbys if the clock is behind the leader's last step, or behind a volume's last change. */
-void failover_doubt_ages(struct mover *mv, int64_t last_step);
+/* The wall clock and the monotonic one are not read at one moment. A shift of less than this is no step of the clock. */
+#define FAILOVER_JITTER_NS (100 * NS_PER_MS)
+
+/* Makes each standby as old as this manager knows it to be. Forgets its age if the clock is far behind its last change. */
+void failover_correct_ages(struct mover *mv);
 /* Returns MESH_E_CONFLICT if the set would not fail over, whatever happened to its node. */
 [[nodiscard]] int failover_check_setup(const struct store_tx *tx, const struct standby_set *set, struct mesh_err *err);
 /* Takes the takeovers that have begun through their states. The caller has called fences_judge. */

@@ -4,6 +4,7 @@
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/moves/failover.h"
 #include "control/features/volumes/moves/fences.h"
+#include "control/manager/store/standby_ages.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/objects/service.h"
 
@@ -495,14 +496,16 @@ static void names_free(struct str_list *names)
 void standbys_step(struct standbys *b, struct mover *mv)
 {
 	struct step step = { .standbys = b, .mv = mv, .tx = mv->tx };
-	int64_t last_step = b->last_step;
-	b->last_step = mv->now;
-	if (b->due > mv->now && b->verdicts == mv->orch->verdicts && last_step <= mv->now)
+	const struct standby_ages *ages = mv->orch->standby_ages;
+	int64_t offset_ns = ages ? mv->now - ages->mono_ns : 0;
+	bool set_back = offset_ns < b->offset_ns - FAILOVER_JITTER_NS;
+	if (b->due > mv->now && b->verdicts == mv->orch->verdicts && !set_back)
 		return;
 	b->due = INT64_MAX;
 	b->verdicts = mv->orch->verdicts;
+	b->offset_ns = offset_ns;
 
-	failover_doubt_ages(mv, last_step);
+	failover_correct_ages(mv);
 	fences_judge(mv);
 	failover_follow(mv);
 	if (store_count(mv->s, STORE_VOLUME)) {

@@ -12,7 +12,7 @@
 
 struct standbys {
 	int64_t due;       /* All volumes are checked at this time, or at once if it is 0. */
-	int64_t last_step; /* The leader's last step had this time. */
+	int64_t offset_ns; /* The wall clock was this far ahead of the monotonic one at the last check. */
 	uint64_t verdicts; /* This was the orchestrator's count of verdicts at the last check. */
 	/* Maps "NODE ORDER" to the error of a pass that has ended since the last check, or to "" if it succeeded. */
 	struct map errors;

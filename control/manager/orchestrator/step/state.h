@@ -98,6 +98,8 @@ struct orch {
 	struct VEC(struct alarm) alarms;    /* a heap, earliest first; see service_state.queued */
 	struct VEC(struct touched) touched; /* objects the last step changed */
 	struct map touched_ids;
+	const struct standby_ages *standby_ages; /* It may be NULL. */
+
 	orch_zone_fn load_zone; /* NULL: only UTC */
 	int64_t formers_at;     /* when to look for former addresses that have expired */
 	int64_t homes_at; /* tasks wait for their homes until then (home.h); 0: that time begins; NEVER: it is over */
