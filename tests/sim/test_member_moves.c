@@ -2,7 +2,7 @@
 /* The members of a stateful service move with their volumes one at a time. */
 #include "control/model/labels/ready.h"
 #include "control/model/labels/stateful.h"
-#include "tests/support/move_world.h"
+#include "tests/support/move_steps.h"
 
 static void database(struct md_service_spec *s)
 {

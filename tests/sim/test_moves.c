@@ -2,7 +2,7 @@
 /* Moves of volumes, by request and by a drain. After every step no task has lost a write (tests/support/move_world.h). */
 #include "control/features/volumes/feature.h"
 #include "tests/support/migrate_world.h"
-#include "tests/support/move_world.h"
+#include "tests/support/move_steps.h"
 
 #define GB (1LL << 30)
 

@@ -5,7 +5,7 @@
 #include "control/features/pools/keep.h"
 #include "control/features/volumes/moves/drain.h"
 #include "control/manager/swarm/recovery.h"
-#include "tests/support/move_world.h"
+#include "tests/support/move_steps.h"
 
 static void set_state(struct moves *x, int k, int state)
 {
