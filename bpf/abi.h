@@ -313,10 +313,11 @@ static_assert(sizeof(struct abi_endpoint_key) == 20, "endpoint key");
 
 /* Among the flags of an abi_iface and of an abi_endpoint, on the ingress network (bpf/overlay/proxy.h). */
 enum abi_proxy_flags {
-	PROXY_ITSELF = 0x10, /* the proxy of a node */
-	PROXY_ONLY = 0x20,   /* a task that exchanges packets with proxies alone */
-	PROXY_SECRET = 0x40, /* a task whose packets are encrypted between nodes */
-	PROXY_FLAGS = 0x70,
+	PROXY_ITSELF = 0x10,    /* the proxy of a node */
+	PROXY_ONLY = 0x20,      /* a task that is kept apart from the other tasks there */
+	PROXY_SECRET = 0x40,    /* a task whose packets are encrypted between nodes */
+	PROXY_PUBLISHES = 0x80, /* with PROXY_ONLY: it publishes ports, and may call those of others */
+	PROXY_FLAGS = 0xf0,
 };
 enum abi_endpoint_flags { ENDPOINT_VIP_FLOWS = 1 }; /* kernel: it has entries in "vip_flows" */
 struct abi_endpoint {
@@ -618,9 +619,10 @@ struct abi_admitted {
 
 /*
  * "ranges": LPM_TRIE, the source and destination addresses for which a service's published ports are open. An entry of
- * RANGE_EJECTED has a TCP port in its third word, and in the fourth a backend that gets no new connections there.
+ * RANGE_EJECTED has a TCP port in its third word, and in the fourth a backend that gets no new connections there. One of
+ * RANGE_PUBLIC is of service 0, and has a struct abi_who and then a TCP port of its tasks that is published to everybody.
  */
-enum abi_range_kind { RANGE_SOURCE, RANGE_DIALLED, RANGE_EJECTED };
+enum abi_range_kind { RANGE_SOURCE, RANGE_DIALLED, RANGE_EJECTED, RANGE_PUBLIC };
 struct abi_range_key {
 	__u32 prefix;  /* of 192 */
 	__u32 service; /* index in "services" */

@@ -39,7 +39,7 @@ static __always_inline int to_outside(struct __sk_buff *skb, struct packet *p, c
 		return drop(DROP_SPOOF);
 	if (is_inside(p->daddr))
 		return drop(DROP_ISOLATED);
-	if (i->flags & PROXY_ONLY)
+	if ((i->flags & (PROXY_ONLY | PROXY_PUBLISHES)) == PROXY_ONLY)
 		return drop(DROP_INTERNAL);
 	if (has_next_hop(p, i))
 		return BY_MAC;

@@ -187,6 +187,6 @@ GLOBAL_SUBPROG int arrived6(struct __sk_buff *skb, const struct arrival *a)
 	ep = endpoint_of(a->vni, p.daddr);
 	if (!ep)
 		return drop(DROP_UNKNOWN_DST);
-	int why = check_ends(from, ep, a);
+	int why = check_ends(NULL, from, ep, a);
 	return why ? drop(why) : to_endpoint6(skb, &p, ep, &from->who);
 }

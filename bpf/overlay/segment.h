@@ -123,6 +123,8 @@ GLOBAL_SUBPROG int send_by_mac(struct __sk_buff *skb)
 	ep = endpoint_of(i->vni, address_of_mac(p.dmac));
 	if (!ep)
 		return drop(DROP_UNKNOWN_DST);
+	if (are_apart(i->flags | ep->flags))
+		return drop(DROP_ISOLATED);
 	if (i->ruled) {
 		int why = policy_check(skb, &p, &i->who, &ep->who, i->ruled | CHECK_OUT);
 		if (why)

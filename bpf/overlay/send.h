@@ -30,7 +30,7 @@ static __always_inline int to_peer(struct __sk_buff *skb, struct packet *p, cons
 		ep = take_detour(skb, p, i);
 	if (!ep)
 		return BY_MAC;
-	if (are_apart(i->flags | ep->flags))
+	if (is_kept_from(p, i, ep))
 		return drop(DROP_ISOLATED);
 	if (i->ruled) {
 		int why = policy_check(skb, p, &i->who, &ep->who, i->ruled | CHECK_OUT);

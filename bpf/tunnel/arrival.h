@@ -118,7 +118,7 @@ GLOBAL_SUBPROG int on_arrival(struct __sk_buff *skb, const struct arrival *a)
 	ep = endpoint_of(a->vni, p.daddr);
 	if (!ep)
 		return BY_MAC;
-	int why = check_ends(from, ep, a);
+	int why = check_ends(&p, from, ep, a);
 	return why ? drop(why) : to_endpoint(skb, &p, ep, &from->who);
 }
 

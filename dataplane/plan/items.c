@@ -106,6 +106,8 @@ static bool service_equal(const struct item *a, const struct item *b)
 	    a->svc.wake != b->svc.wake || a->svc.refuses != b->svc.refuses || a->backends.len != b->backends.len ||
 	    a->ranges.len != b->ranges.len)
 		return false;
+	if (memcmp(a->svc.public_ports, b->svc.public_ports, sizeof(a->svc.public_ports)) != 0)
+		return false;
 	if (!ip_eq(&a->svc.search.next, &b->svc.search.next) || a->svc.search.steps != b->svc.search.steps)
 		return false;
 	for (size_t i = 0; i < a->ranges.len; i++)
@@ -168,7 +170,8 @@ bool item_equal(const struct item *a, const struct item *b)
 	case ITEM_ENDPOINT:
 		return ea->vni == eb->vni && ip_eq(&ea->ip, &eb->ip) && ip_eq(&ea->node, &eb->node) &&
 		       ea->local == eb->local && ea->who == eb->who && ea->closed == eb->closed &&
-		       ea->proxy == eb->proxy && ea->proxy_only == eb->proxy_only && ea->encrypted == eb->encrypted;
+		       ea->proxy == eb->proxy && ea->proxy_only == eb->proxy_only && ea->apart == eb->apart &&
+		       ea->encrypted == eb->encrypted;
 	case ITEM_POLICY:
 		return rules_equal(a, b);
 	case ITEM_SERVICE:

@@ -106,6 +106,7 @@ static void put_who(const struct dp_network *net, const struct dp_endpoint *ep, 
 	out->closed = out->local && !out->who && net && net->closed;
 	out->proxy = ep && ep->proxy;
 	out->proxy_only = ep && ep->proxy_only;
+	out->apart = net && net->ingress && !out->proxy;
 	out->encrypted = ep && ep->encrypted;
 }
 

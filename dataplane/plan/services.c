@@ -385,6 +385,18 @@ bool plan_has_bound_port(const struct dp_service *s)
 	return false;
 }
 
+static void put_public_ports(const struct dp_service *s, struct ebpf_service *out)
+{
+	size_t n = 0;
+	if (s->sources.n || (s->addresses.n && !plan_has_bound_port(s)))
+		return;
+	LIST_EACH(&s->ports, const struct dp_port, p) {
+		bool is_public = p->protocol == IPPROTO_TCP && !p->addresses.n && p->target && p->target <= UINT16_MAX;
+		if (is_public && n < ARRAY_SIZE(out->public_ports))
+			out->public_ports[n++] = (uint16_t)p->target;
+	}
+}
+
 struct item *plan_service_item(struct plan_run *w, const struct plan_in *in, const struct dp_service *s, uint32_t vni)
 {
 	struct build b = { .s = s, .it = XNEW(struct item) };
@@ -396,6 +408,7 @@ struct item *plan_service_item(struct plan_run *w, const struct plan_in *in, con
 		                           .encrypted = s->encrypted,
 		                           .affinity_s = s->affinity_s,
 		                           .wake = (enum dp_wake)s->wake };
+	put_public_ports(s, &b.it->svc);
 	add_ranges(w, b.it, &s->sources, false, s);
 	if (!plan_has_bound_port(s))
 		add_ranges(w, b.it, &s->addresses, true, s);

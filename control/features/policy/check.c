@@ -406,10 +406,30 @@ static bool meets_tasks(const struct policy_end *end, const struct md_network *n
 	return meets && is_there(end, net);
 }
 
-/* Tasks that publish ports also meet on the ingress network, where nobody finds them by name. */
+/* Is this TCP port of the service's tasks published to everybody? Port 0: any. */
+static bool is_public(const struct md_service *svc, uint32_t port)
+{
+	if (!svc || smap_get(&svc->spec.labels, "mesh.publish.sources"))
+		return false;
+	for (size_t i = 0; i < svc->endpoint.ports.n; i++) {
+		const struct md_port *p = &svc->endpoint.ports.v[i];
+		CLEAN_STRS struct str_list addresses = { 0 };
+		bool tcp = p->protocol == MD_PROTO_TCP || p->protocol == MD_PROTO_UNSET;
+		if (p->mode == MD_PUBLISH_HOST || !tcp || (port && p->target != port))
+			continue;
+		md_service_port_addresses(svc, i, &addresses);
+		if (!addresses.n)
+			return true;
+	}
+	return false;
+}
+
+/* Tasks that publish ports also reach each other's public ones on the ingress network, where nobody finds them by name. */
 static void check_tasks(struct question *q)
 {
-	for (int ingress = 0; ingress <= 1 && !q->out->on.n; ingress++)
+	const bool may_use_ingress = is_public(q->to->service, q->port);
+
+	for (int ingress = 0; ingress <= may_use_ingress && !q->out->on.n; ingress++)
 		STORE_EACH(q->s, STORE_NETWORK, struct md_network, n)
 			if (n->spec.ingress == (bool)ingress && meets_tasks(q->from, n) && meets_tasks(q->to, n))
 				check_on(q, n);

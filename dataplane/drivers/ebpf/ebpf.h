@@ -201,7 +201,8 @@ struct ebpf_endpoint {
 	bool local;          /* runs here; takes packets once ebpf_attach_task named its interface */
 	bool closed;         /* of no service, and tasks of other nodes and services may not connect to it */
 	bool proxy : 1, proxy_only : 1, encrypted : 1; /* as in dp_endpoint */
-	uint64_t who;                                  /* its service on this network, as ebpf_service.key; 0: none */
+	bool apart : 1; /* a task on the ingress network: other tasks reach only its public ports */
+	uint64_t who;   /* its service on this network, as ebpf_service.key; 0: none */
 };
 [[nodiscard]] int ebpf_set_endpoint(struct ebpf *e, const struct ebpf_endpoint *ep, struct mesh_err *err);
 /*
@@ -282,6 +283,7 @@ struct ebpf_service {
 	size_t n;
 	const struct ebpf_range *ranges; /* borrowed; for its published ports. None of a kind: all */
 	size_t n_ranges;
+	uint16_t public_ports[16]; /* TCP ports of its tasks that are published to everybody; 0 ends the list */
 	const struct ebpf_split_range *split; /* borrowed */
 	size_t n_split;
 	struct ebpf_search search;

@@ -83,6 +83,19 @@ void endpoint_refresh(struct ebpf *e, uint32_t vni, const struct abi_addr *ip)
 		log_warn("endpoint not refreshed error=\"%s\"", err.msg);
 }
 
+static uint8_t proxy_flags(const struct ebpf_endpoint *w)
+{
+	uint8_t secret = w->encrypted ? PROXY_SECRET : 0;
+
+	if (w->proxy)
+		return secret | PROXY_ITSELF;
+	if (w->proxy_only)
+		return secret | PROXY_ONLY;
+	if (w->apart)
+		return secret | PROXY_ONLY | PROXY_PUBLISHES;
+	return secret;
+}
+
 static int set_endpoint(struct ebpf *e, const struct ebpf_endpoint *w, bool may_wait, struct mesh_err *err)
 {
 	struct abi_addr ip = ebpf_addr(&w->ip);
@@ -91,7 +104,7 @@ static int set_endpoint(struct ebpf *e, const struct ebpf_endpoint *w, bool may_
 
 	if (ep.ruled)
 		growth_prepare(e, TABLE_TALKS);
-	ep.flags = (w->proxy ? PROXY_ITSELF : 0) | (w->proxy_only ? PROXY_ONLY : 0) | (w->encrypted ? PROXY_SECRET : 0);
+	ep.flags = proxy_flags(w);
 	if (!w->local)
 		ep.node = ebpf_addr(&w->node);
 	dp_mac_of(&w->ip, ep.mac);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
-/* A service's flags, the address ranges that limit its published ports, and its ejected backends. */
+/* A service's flags, the address ranges that limit its published ports, its public ports and its ejected backends. */
 #include <arpa/inet.h>
 
 #include "dataplane/drivers/ebpf/internal.h"
@@ -49,6 +49,11 @@ static void keys_of(const struct service *s, const struct ebpf_service *w, struc
 {
 	for (size_t i = 0; i < w->n_ranges; i++)
 		vec_push(out, range_key(s, &w->ranges[i]));
+	for (size_t i = 0; i < ARRAY_SIZE(w->public_ports) && w->public_ports[i]; i++) {
+		struct abi_who who = who_of(w->key);
+		struct abi_addr at = { { who.w[0], who.w[1], htons(w->public_ports[i]) } };
+		vec_push(out, ((struct abi_range_key){ 192, 0, RANGE_PUBLIC, at }));
+	}
 	for (const struct ebpf_backend *b = w->backends; b < w->backends + w->n; b++)
 		for (size_t i = 0; i < ARRAY_SIZE(b->ejected) && b->ejected[i]; i++) {
 			struct abi_addr at = { { 0, 0, htons(b->ejected[i]), ebpf_addr(&b->ip).w[3] } };

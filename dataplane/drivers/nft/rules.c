@@ -226,11 +226,27 @@ static void network(struct rules *r, const struct ebpf_network *n)
 	rules_elem(r, "", "pings\n%s", IP(&n->gateway));
 }
 
-/* The ends of the front door on the ingress network (bpf/overlay/proxy.h). */
+static void public_ports(struct rules *r, const struct rules_in *in, const struct ebpf_endpoint *e)
+{
+	const struct item *svc = rules_service(in, e->who);
+	for (size_t i = 0; svc && i < ARRAY_SIZE(svc->svc.public_ports) && svc->svc.public_ports[i]; i++)
+		rules_elem(r, "", "public_ports\n%s . %u", IP(&e->ip), svc->svc.public_ports[i]);
+}
+
+/* The proxies and tasks on the ingress network (bpf/overlay/proxy.h). */
 static void endpoint(struct rules *r, const struct rules_in *in, const struct ebpf_endpoint *e)
 {
-	if ((e->proxy || e->proxy_only) && rules_has(in, &e->ip))
-		rules_elem(r, "", "%s\n%s", e->proxy ? "proxies" : "proxy_only", IP(&e->ip));
+	if (!rules_has(in, &e->ip))
+		return;
+	if (e->proxy)
+		rules_elem(r, "", "proxies\n%s", IP(&e->ip));
+	if (e->proxy_only)
+		rules_elem(r, "", "proxy_only\n%s", IP(&e->ip));
+	/* The called task's node knows the public ports. Over IPv6 it would take a task's packet for a client's. */
+	if (e->proxy_only || (e->apart && (e->local || in->six)))
+		rules_elem(r, "", "apart\n%s", IP(&e->ip));
+	if (e->apart && e->local && !e->proxy_only && !in->six)
+		public_ports(r, in, e);
 }
 
 /* Where tunnels to the node with this address or name end. */

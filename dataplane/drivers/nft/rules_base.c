@@ -36,6 +36,8 @@ static const struct {
 	{ "set samenet", "type ipv4_addr . ipv4_addr; flags interval" },
 	{ "set proxies", "type ipv4_addr" },
 	{ "set proxy_only", "type ipv4_addr" },
+	{ "set apart", "type ipv4_addr" },
+	{ "set public_ports", "type ipv4_addr . inet_service" },
 	{ "set net_in", "type ipv4_addr; counter", COUNTING },
 	{ "set net_out", "type ipv4_addr; counter", COUNTING },
 	{ "set pub_in", "type ipv4_addr; counter", COUNTING },
@@ -468,8 +470,14 @@ static const char base[] =
 	" ct state established,related @L\n"
 	" goto shield_tasks\n"
 	"}\n"
+	/* For packets within the ingress network. The client of a published port may have an address of it too. */
+	"chain keep_apart {\n"
+	" ct status dnat ct original ip daddr != @overlay return\n"
+	"@4 ip daddr . tcp dport @public_ports return\n"
+	" @D(isolated)\n"
+	"}\n"
 	"chain shield_tasks {\n"
-	" ip daddr @proxy_only ip saddr != @proxies ip saddr . ip daddr @samenet @D(isolated)\n"
+	" ip daddr @apart ip saddr != @proxies ip saddr . ip daddr @samenet jump keep_apart\n"
 	" ct state untracked iifname \"@V\" @L\n"
 	" ct status dnat @L\n"
 	" iifname \"@V\" ip saddr . ip daddr @samenet @L\n"

@@ -101,6 +101,50 @@ static void secret_on_every_way(void)
 	ebpf_set_wireguard(e, 0);
 }
 
+/* Both tasks publish ports. Port 80 of each is open to everybody. */
+static void public_ports(void)
+{
+	struct ebpf_service s = { .key = 29, .vni = INGRESS_VNI, .public_ports = { 443, 80 } };
+	struct ebpf_endpoint here = { INGRESS_VNI, ip_of("10.0.0.11"), .local = true, .apart = true, .who = s.key };
+	struct ebpf_endpoint there = { INGRESS_VNI, ip_of("10.0.0.12"), ip_of(N2), .apart = true, .who = s.key };
+	struct pk onwards = to_end;
+	static const struct {
+		const char *name;
+		uint8_t proto, tcp;
+		uint16_t sport, dport;
+		bool passes;
+	} rows[] = {
+		{ "a call of a public port", TCP, SYN, 5000, 80, true },
+		{ "its answer", TCP, SYN | ACK, 80, 5000, true },
+		{ "a call of another port", TCP, SYN, 5000, 81 },
+		{ "the same from a public port", TCP, SYN, 80, 81 },
+		{ "an older connection", TCP, ACK, 5000, 81 },
+		{ "a datagram", UDP, 0, 5000, 80 },
+	};
+
+	OK(ebpf_set_service(e, &s, &err));
+	OK(ebpf_set_endpoint(e, &here, &err));
+	OK(ebpf_set_endpoint(e, &there, &err));
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		struct pk out = to_end, in = from_end;
+		out.proto = in.proto = rows[i].proto;
+		out.tcp = in.tcp = rows[i].tcp;
+		out.sport = in.sport = rows[i].sport;
+		out.dport = in.dport = rows[i].dport;
+		if (rows[i].passes) {
+			expect(rows[i].name, PROG_TASK, H1, &out, INGRESS_VNI, TC_ACT_REDIRECT, 0);
+			expect(rows[i].name, PROG_VXLAN, VX, &in, INGRESS_VNI, TC_ACT_REDIRECT, 0);
+		} else {
+			expect(rows[i].name, PROG_TASK, H1, &out, 0, DROPS_AS(ISOLATED));
+			expect(rows[i].name, PROG_VXLAN, VX, &in, INGRESS_VNI, DROPS_AS(ISOLATED));
+		}
+	}
+
+	onwards.dst = "198.51.100.7";
+	expect("no next hop", PROG_TASK, H1, &onwards, 0, DROPS_AS(ISOLATED));
+	ebpf_del_service(e, s.key);
+}
+
 static bool goes_to_proxy(const struct pk *in)
 {
 	alignas(8) uint8_t mem[2 + 256], out[2 + 512];
@@ -159,6 +203,7 @@ static void proxies(void **)
 	set_how(BY_OWN_HEADERS);
 	proxies_and_tasks();
 	secret_on_every_way();
+	public_ports();
 	proxied_calls();
 	from_nft.smac = FROM_N2;
 	set_ends(ROUTED, PROXY);

@@ -147,7 +147,7 @@ def echo_whole(listener: Socket, size: int) -> None:
 
 
 def test_sctp_is_encrypted(network: Network) -> None:
-    """The kernel merges the packets of a large message. Both tasks publish a port, so they also meet on the ingress network."""
+    """The kernel merges the packets of a large message."""
     n1, n2, _, client = network.lan()
     try:
         client.socket(protocol=socket.IPPROTO_SCTP).close()
@@ -158,19 +158,19 @@ def test_sctp_is_encrypted(network: Network) -> None:
 
     cluster = network.cluster({n1: "192.0.2.11", n2: "192.0.2.12"})
     cluster.overlay("safe", "--opt", "encrypted")
-    a = cluster.service("a", n1, "--network", "safe", "-p", "8001:8000")
+    a = cluster.service("a", n1, "--network", "safe")
     b = cluster.service("b", n2, "--network", "safe", "-p", "8002:8000", "-p", "9000:9000/sctp")
     listener = b.socket(protocol=socket.IPPROTO_SCTP)
     listener.settimeout(20 * SLOW)
     listener.bind(("0.0.0.0", 9000))
     listener.listen()
     client.wait_answer("192.0.2.11", 8002)
-    a.wait_answer(b.address("ingress"), 8000)
+    a.wait_answer(b.address("safe"), 8000)
 
     watcher = n2.spawn(sys.executable, "-c", CAPTURE, "large-message", stdin=-1, stdout=-1)
     assert watcher.stdout and watcher.stdout.readline() == "ready\n"
     message = b"large-message " * 5000
-    ways: list[tuple[Place, str]] = [(a, b.address("safe")), (a, b.address("ingress")), (client, "192.0.2.11")]
+    ways: list[tuple[Place, str]] = [(a, b.address("safe")), (client, "192.0.2.11")]
     for place, to in ways:
         with ThreadPoolExecutor(1) as pool, place.socket(protocol=socket.IPPROTO_SCTP) as s:
             pool.submit(echo_whole, listener, len(message))

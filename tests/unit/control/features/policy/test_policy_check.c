@@ -125,6 +125,8 @@ static void the_rule_that_decides(void **)
 		{ "mix", "cache:80", "no: no common network" },
 		{ "closed", "other", "yes on net: no rule forbids it; no on shut: mesh.default=deny of network shut" },
 		{ "kept", "shop_db:5432", "no on ingress: mesh.allow.from=web:5432,192.0.2.0/24 of shop_db" },
+		{ "kept", "shop_db:80", "no: no common network" },
+		{ "shop_db", "kept:82", "no: no common network" },
 		{ "192.0.2.9", "shop_db:5432", "yes: mesh.allow.from=192.0.2.0/24 of shop_db" },
 		{ "198.51.100.9", "shop_db:5432", "no: mesh.allow.from=web:5432,192.0.2.0/24 of shop_db" },
 		{ "outside", "shop_db:5432", "no: mesh.allow.from=web:5432,192.0.2.0/24 of shop_db" },
