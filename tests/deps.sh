@@ -24,7 +24,7 @@ demo="busybox-static haproxy jq curl skopeo umoci"
 wanted="$build $run $demo"
 [ "${1:-}" = demo ] || wanted="$wanted $test"
 [ "${1:-}" != long ] || wanted="$wanted nginx postgresql redis-server nodejs python3-pip python3-psycopg2 python3-redis default-jdk-headless sudo dnsperf
- patroni python3-etcd etcd-server etcd-client rabbitmq-server python3-pika zookeeper"
+ patroni python3-etcd etcd-server etcd-client rabbitmq-server python3-pika zookeeper caddy ngtcp2-client wireguard-go openvpn"
 [ "${1:-}" != long ] || command -v npm >/dev/null || wanted="$wanted npm" # NodeSource's nodejs has its own
 [ "${1:-}" != only ] || { shift; wanted=$*; }
 missing="" count=0

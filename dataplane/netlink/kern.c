@@ -506,7 +506,7 @@ static struct rtnl_route *route_of(const struct kern_route *r)
 		abort();
 	struct nl_addr *dst = nl_of(&r->dst, (int)r->prefix);
 	rtnl_route_set_family(rr, ip_addr_is_v4(&r->dst) ? AF_INET : AF_INET6);
-	rtnl_route_set_table(rr, RT_TABLE_MAIN);
+	rtnl_route_set_table(rr, r->fallback ? RT_TABLE_DEFAULT : RT_TABLE_MAIN);
 	rtnl_route_set_protocol(rr, r->protocol);
 	if (r->metric)
 		rtnl_route_set_priority(rr, r->metric);

@@ -42,6 +42,7 @@ struct kern_route {
 	struct ip_addr via;
 	uint32_t metric; /* 0: the kernel's own; of routes to set */
 	bool local;      /* its addresses are this machine's */
+	bool fallback;   /* IPv4, of routes to set: in the table "default", which the kernel asks after "main" */
 	bool plain;      /* of a dump: it is unicast with one next hop, for all packets, and sets nothing else */
 };
 struct kern_neigh {

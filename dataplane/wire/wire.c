@@ -255,6 +255,24 @@ static int make_veth(struct wire *w, int ns, struct wire_iface *i, struct kern_l
 	return rc ? mesh_fail(err, rc, "veth %s: up", i->host_name) : 0;
 }
 
+/*
+ * A server that answers by a datagram's arrival interface (IP_PKTINFO) needs a route there. Over IPv6, the kernel takes
+ * another interface's route if the server names its source address too.
+ */
+static int set_default_route(struct kern *k, const struct wire_iface *i, int ifindex)
+{
+	struct kern_route r = { .ifindex = ifindex, .protocol = WIRE_PROTOCOL, .has_via = true, .via = i->gateway };
+	r.dst.b[10] = r.dst.b[11] = 0xff;
+	if (i->default_route)
+		return kern_route_set(k, &r);
+	if (!i->has_clients)
+		return 0;
+
+	r.fallback = true;
+	r.metric = (uint32_t)ifindex; /* tasks of a pod have one each */
+	return kern_route_set(k, &r);
+}
+
 /* Configures an interface, from inside the task's namespace. metric6 is that of the task's default route for IPv6. */
 static int set_inside(struct kern *k, const struct wire_iface *i, int ifindex, uint32_t metric6, struct mesh_err *err)
 {
@@ -277,11 +295,7 @@ static int set_inside(struct kern *k, const struct wire_iface *i, int ifindex, u
 	rc = ipv6 ? set_ipv6(k, conf6, i, ifindex, metric6) : 0;
 	if (rc)
 		return mesh_fail(err, rc, "%s: IPv6 address (is IPv6 switched off in this kernel?)", i->name);
-	if (!i->default_route)
-		return 0;
-	struct kern_route r = { .ifindex = ifindex, .protocol = WIRE_PROTOCOL, .has_via = true, .via = i->gateway };
-	r.dst.b[10] = r.dst.b[11] = 0xff;
-	rc = kern_route_set(k, &r);
+	rc = set_default_route(k, i, ifindex);
 	return rc ? mesh_fail(err, rc, "%s: default route", i->name) : 0;
 }
 

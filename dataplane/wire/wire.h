@@ -42,7 +42,8 @@ struct wire_iface {
 	bool routed6;             /* the same for what stays there: nobody answers neighbour discovery */
 	uint32_t mtu, widest_mtu; /* widest_mtu: of its earlier ones */
 	bool default_route;
-	bool shared;   /* other tasks have interfaces in the same namespace */
+	bool has_clients; /* clients of published ports may arrive by it */
+	bool shared;      /* other tasks have interfaces in the same namespace */
 	bool next_hop; /* the host's route names it as gateway, so a packet may get another destination after routing */
 	bool single_sctp;    /* the task sends no merged SCTP packets by it (bpf/tunnel/encap.h) */
 	uint8_t mac[6];      /* of the task's end */
