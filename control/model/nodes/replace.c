@@ -18,15 +18,23 @@ int64_t md_replace_after(const struct str_map *labels)
 	return text && !duration_parse(text, &ns, NULL) && ns > 0 ? ns : 0;
 }
 
+/* The files of a service with shared volumes outlast its tasks, although they bind none. */
+static bool may_keep_data(const struct md_mount *m, const struct str_map *labels)
+{
+	const char *volumes = smap_get(labels, MD_LABEL_VOLUMES);
+	if (m->read_only || m->type == MD_MOUNT_TMPFS)
+		return false;
+	if (m->type == MD_MOUNT_BIND && !streq(volumes, MD_VOLUMES_SHARED))
+		return md_bind_keeps_data(m, labels);
+	return m->type != MD_MOUNT_VOLUME || !streq(volumes, MD_VOLUMES_DISPOSABLE);
+}
+
 bool md_keeps_data(const struct md_service_spec *s)
 {
 	const struct md_container_spec *c = s->task.container;
-	bool disposable = streq(smap_get(&s->labels, MD_LABEL_VOLUMES), MD_VOLUMES_DISPOSABLE);
-	for (size_t i = 0; c && i < c->mounts.n; i++) {
-		const struct md_mount *m = &c->mounts.v[i];
-		if (!m->read_only && m->type != MD_MOUNT_TMPFS && !(m->type == MD_MOUNT_VOLUME && disposable))
+	for (size_t i = 0; c && i < c->mounts.n; i++)
+		if (may_keep_data(&c->mounts.v[i], &s->labels))
 			return true;
-	}
 	return false;
 }
 

@@ -41,7 +41,7 @@ struct md_absence {
 
 /* The silence after which the service's tasks are replaced, by its label. 0: it has none. */
 int64_t md_replace_after(const struct str_map *labels);
-/* May its tasks write something that outlasts them: a volume that is not disposable, or a path of the node? */
+/* May its tasks write something that outlasts them: a volume that is not disposable, or a path with data? */
 bool md_keeps_data(const struct md_service_spec *s);
 /* Must each task of the service have ended before another takes its place? Data may also bind a task of other services. */
 bool md_runs_once(const struct md_service *s);

@@ -54,11 +54,23 @@ static struct extremes watch(struct world *w)
 	return seen;
 }
 
-static void writes_logs(struct md_service_spec *s)
+static void add_path(struct md_service_spec *s, const char *path)
 {
-	*LIST_ADD(&s->task.container->mounts) = (struct md_mount){ .type = MD_MOUNT_BIND,
-		                                                   .source = xstrdup("/var/log"),
-		                                                   .target = xstrdup("/var/log") };
+	*LIST_ADD(&s->task.container->mounts) =
+		(struct md_mount){ .type = MD_MOUNT_BIND, .source = xstrdup(path), .target = xstrdup(path) };
+}
+
+static void may_write(struct md_service_spec *s)
+{
+	add_path(s, "/srv/code");
+	smap_set(&s->labels, "mesh.volumes", "shared");
+}
+
+static void publish_with_socket_and_logs(struct md_service_spec *s)
+{
+	publish(s);
+	add_path(s, "/var/run/docker.sock");
+	add_path(s, "/var/log/app");
 }
 
 static void a_drain_leaves_one_replica_up(void **)
@@ -66,7 +78,9 @@ static void a_drain_leaves_one_replica_up(void **)
 	static const struct {
 		uint64_t replicas;
 		setter *set;
-	} table[] = { { 1, publish }, { 1, start_first }, { 3, publish }, { 3, NULL } };
+	} table[] = {
+		{ 1, publish }, { 1, start_first }, { 1, publish_with_socket_and_logs }, { 3, publish }, { 3, NULL }
+	};
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
 		struct world w;
 		begin(&w, table[i].replicas, table[i].set);
@@ -95,7 +109,7 @@ static void a_task_that_listens_takes_clients(void **)
 static void replicas_that_stop_first_leave_one_up_too(void **)
 {
 	struct world w;
-	begin(&w, 2, writes_logs);
+	begin(&w, 2, may_write);
 	world_add_node(&w, "n1");
 	drain(&w);
 	world_settle(&w);
