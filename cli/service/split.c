@@ -62,26 +62,36 @@ static int ready_tasks(struct cli *c, const json_t *service)
 	return ready;
 }
 
-/* Counts the ready tasks of the service name or stack_name, or returns MISSING or ASLEEP. */
-static int tasks_of(struct cli *c, const char *name, const char *stack)
+/* Returns the service with exactly this name, or NULL. The caller owns the reference. */
+static json_t *service_called(struct cli *c, const char *name)
+{
+	JSON_CLEAN list = NULL;
+	CLEAN_FREE char *filter = api_filter1("name", name);
+
+	if (api_get(c, &list, NULL, "/services?status=true&filters=%s", filter) < 0)
+		return NULL;
+	EACH(s, list)
+		if (streq(js(s, "Spec.Name"), name))
+			return json_incref(s);
+	return NULL;
+}
+
+/* Returns the stack's service with this short name, or NULL. stack is "" outside a stack. */
+static json_t *service_in_stack(struct cli *c, const char *stack, const char *name)
 {
 	CLEAN_FREE char *full = xasprintf("%s_%s", stack, name);
-	const char *names[] = { name, full };
+	return *stack ? service_called(c, full) : NULL;
+}
 
-	for (int i = 0; i < (*stack ? 2 : 1); i++) {
-		JSON_CLEAN list = NULL;
-		CLEAN_FREE char *filter = xasprintf("{\"name\":{\"%s\":true}}", names[i]);
-		CLEAN_FREE char *arg = url_dup(filter);
-		if (api_get(c, &list, NULL, "/services?status=true&filters=%s", arg) < 0)
-			return MISSING;
-		EACH(s, list) {
-			if (strcmp(js(s, "Spec.Name"), names[i]))
-				continue;
-			bool asleep = jo(s, "Autoscale") && !ji(s, "Autoscale.Min") && !ji(s, "Autoscale.Target");
-			return asleep ? ASLEEP : ready_tasks(c, s);
-		}
-	}
-	return MISSING;
+/* Counts the ready tasks of the service that a label's name means, or returns MISSING or ASLEEP. */
+static int tasks_of(struct cli *c, const char *name, const char *stack)
+{
+	JSON_CLEAN s = service_in_stack(c, stack, name) ?: service_called(c, name);
+	if (!s)
+		return MISSING;
+
+	bool asleep = jo(s, "Autoscale") && !ji(s, "Autoscale.Min") && !ji(s, "Autoscale.Target");
+	return asleep ? ASLEEP : ready_tasks(c, s);
 }
 
 /* "SERVICE=WHAT" of a label. */
@@ -171,7 +181,8 @@ void service_split_print(struct cli *c, const json_t *service)
  * Adds "web-canary=10" to a label's text, which the daemon then checks. The service must exist, because a mistyped one
  * would get no traffic.
  */
-static int add_part(struct cli *c, const char *part, const char *form, struct buf *label, struct mesh_err *err)
+static int add_part(struct cli *c, const char *stack, const char *part, const char *form, struct buf *label,
+                    struct mesh_err *err)
 {
 	const char *eq = strchr(part, '=');
 	JSON_CLEAN s = NULL;
@@ -181,22 +192,32 @@ static int add_part(struct cli *c, const char *part, const char *form, struct bu
 	CLEAN_FREE char *name = xstrndup(part, (size_t)(eq - part));
 	CLEAN_FREE char *arg = url_dup(name);
 	int rc = api_get(c, &s, err, "/services/%s", arg);
-	if (rc >= 0)
-		buf_printf(label, "%s%s%s", label->len ? "," : "", js(s, "Spec.Name"), eq);
-	return rc < 0 ? rc : 0;
+	if (rc < 0)
+		return rc;
+
+	const char *full = js(s, "Spec.Name");
+	JSON_CLEAN own = service_in_stack(c, stack, full);
+	if (own)
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "'%s' is a service outside stack %s, but in its splits that name means %s: write %s, "
+		                 "or give the other service another name",
+		                 full, stack, js(own, "Spec.Name"), js(own, "Spec.Name"));
+	buf_printf(label, "%s%s%s", label->len ? "," : "", full, eq);
+	return 0;
 }
 
 /* Sets a label to what was given, if anything was. An argument may have several parts, as the label has. */
 static int set_label(struct cli *c, json_t *labels, const char *label, const char *form, const struct str_list *given,
                      struct mesh_err *err)
 {
+	const char *stack = js(json_object_get(labels, STACK_LABEL), "");
 	struct buf text = { 0 };
 	int rc = 0;
 
 	for (size_t i = 0; i < given->n && !rc; i++) {
 		CLEAN_FREE char *copy = xstrdup(given->v[i]);
 		for (char *rest = copy; rest && !rc;)
-			rc = add_part(c, strsep(&rest, ","), form, &text, err);
+			rc = add_part(c, stack, strsep(&rest, ","), form, &text, err);
 	}
 	if (!rc && given->n && json_object_set_new(labels, label, json_string(buf_str(&text))))
 		rc = mesh_fail(err, MESH_E_INVALID, "label %s: the text is not UTF-8", label);

@@ -14,15 +14,6 @@ static void put_rule(struct dp_service *o, bool to, const struct md_policy_rule 
 		r->range = xstrdup(a->range);
 }
 
-/* A service of the stack comes first: nobody takes its place by creating one of the short name. */
-static const struct md_service *allowed_service(const struct store *s, const struct md_service *svc, const char *name)
-{
-	const char *stack = smap_get(&svc->spec.labels, MD_LABEL_STACK);
-	CLEAN_FREE char *full = stack ? xasprintf("%s_%s", stack, name) : NULL;
-	const struct md_service *own = full ? store_by_name(s, STORE_SERVICE, full) : NULL;
-	return own ? own : store_by_name(s, STORE_SERVICE, name);
-}
-
 /* The tasks of a pod use each other's addresses, so who names one of its services names them all. */
 void policy_put_rules(const struct store *s, const struct md_service *svc, bool to, const struct md_policy_rule *a,
                       struct dp_service *o)
@@ -32,7 +23,7 @@ void policy_put_rules(const struct store *s, const struct md_service *svc, bool 
 		return;
 	}
 
-	const struct md_service *named = a->service ? allowed_service(s, svc, a->service) : NULL;
+	const struct md_service *named = a->service ? store_service_named(s, &svc->spec.labels, a->service) : NULL;
 	if (named || a->range)
 		put_rule(o, to, a, named ? named->meta.id : NULL);
 	const struct md_service *pod = named && md_pod_name(&named->spec.labels) ? named : NULL;

@@ -11,6 +11,10 @@
 /* NULL for the service itself and for a missing one. That is allowed, since a stack creates its services one by one. */
 static const struct md_service *other_named(const struct store *s, const struct md_service_spec *spec, const char *name)
 {
+	const char *own = spec->name ? md_key_in_stack(smap_get(&spec->labels, MD_LABEL_STACK), spec->name) : NULL;
+	if (own && streq(own, name))
+		return NULL;
+
 	const struct md_service *other = store_service_named(s, &spec->labels, name);
 	return other && !streq(spec->name, other->spec.name) ? other : NULL;
 }

@@ -419,14 +419,30 @@ const char *store_node_ref(const struct store *s, const char *id, const char *ho
 	return name && (!namesakes || (n && meant == n)) ? name : id;
 }
 
+/* Does the stack's newest release have the service? It may not be created yet, or have been removed by hand. */
+static bool stack_declares(const struct store *s, const char *stack, const char *service)
+{
+	const struct md_release *newest = NULL;
+	STORE_EACH(s, STORE_RELEASE, struct md_release, r)
+		if (streq(r->stack, stack) && (!newest || r->number > newest->number))
+			newest = r;
+
+	const struct md_release_step *step = newest ? md_release_step(newest, service) : NULL;
+	return step && step->action != MD_ACTION_REMOVE;
+}
+
 const struct md_service *store_service_named(const struct store *s, const struct str_map *labels, const char *name)
 {
-	const struct md_service *svc = store_by_name(s, STORE_SERVICE, name);
+	const struct md_service *other = store_by_name(s, STORE_SERVICE, name) ?: store_get(s, STORE_SERVICE, name);
 	const char *stack = smap_get(labels, MD_LABEL_STACK);
-	if (svc || !stack)
-		return svc;
+	if (!stack)
+		return other;
+
 	CLEAN_FREE char *full = xasprintf("%s_%s", stack, name);
-	return store_by_name(s, STORE_SERVICE, full);
+	const struct md_service *own = store_by_name(s, STORE_SERVICE, full);
+	if (own || !other || stack_declares(s, stack, full))
+		return own;
+	return other;
 }
 
 bool store_splits_to(const struct store *s, const struct str_map *owner, const struct md_service *target)

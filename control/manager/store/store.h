@@ -79,8 +79,8 @@ const char *store_node_ref(const struct store *s, const char *id, const char *ho
  */
 const void *store_by_name(const struct store *s, enum store_kind k, const char *name);
 /*
- * A service that another one's labels refer to: by its full name, or by its name within the stack that the labels name.
- * NULL when absent.
+ * The service that a name in these labels means: that of the labels' stack, even while it is missing, or else the one
+ * with this full name or id. NULL when absent.
  */
 const struct md_service *store_service_named(const struct store *s, const struct str_map *labels, const char *name);
 /* Does the split in the owner's labels name the target? */

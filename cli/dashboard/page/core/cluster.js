@@ -84,6 +84,11 @@ export const serviceNamed = name => [...cluster.services.values()].find(s => s.S
 export const hueOf = id => String(hues.get(id) ?? HUES[0]);
 /** @param {Service} service */
 export const stackOf = service => service.Spec.Labels?.[STACK_LABEL];
+/**
+ * The service that a name in a service's labels means: that of its stack comes first.
+ * @param {Service} owner @param {string} name
+ */
+export const serviceMeant = (owner, name) => (stackOf(owner) ? serviceNamed(`${stackOf(owner)}_${name}`) : undefined) ?? serviceNamed(name);
 /** @param {Service} service */
 export const isJob = ({ Spec: { Mode } }) => Boolean(Mode.ReplicatedJob || Mode.GlobalJob);
 /** @param {Service} service */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Divides a service's traffic between its own tasks and those of other services.
 import { mayChange } from '../core/api.js';
-import { cluster, HUES, isJob, networksOf, serviceNamed, stackOf } from '../core/cluster.js';
+import { cluster, HUES, isJob, networksOf, serviceMeant, serviceNamed } from '../core/cluster.js';
 import { h, valueOf } from '../core/dom.js';
 import { actionButton } from '../parts/dialog.js';
 import { card, command, link, quiet, row, select } from '../parts/widgets.js';
@@ -34,7 +34,7 @@ function scaled(shares, total) {
 export function sharesOf(service) {
 	const weights = new Map([[service.Spec.Name, 0]]);
 	for (const [name, weight] of (service.Spec.Labels?.['mesh.split'] ?? '').split(/[, ]+/).filter(Boolean).map(pair => pair.split('=')))
-		weights.set((serviceNamed(name) ?? serviceNamed(`${stackOf(service)}_${name}`))?.Spec.Name ?? name, Number(weight) || 0);
+		weights.set(serviceMeant(service, name)?.Spec.Name ?? name, Number(weight) || 0);
 	return scaled([...weights], 100);
 }
 

@@ -186,9 +186,30 @@ char *route_login_url(const struct store *s, const struct str_map *labels, const
 {
 	struct door_auth_url url;
 	const char *stack = smap_get(labels, MD_LABEL_STACK);
-	if (!stack || door_auth_url_parse(value, &url, NULL) || store_by_name(s, STORE_SERVICE, url.service))
+	if (!stack || door_auth_url_parse(value, &url, NULL))
+		return xstrdup(value);
+
+	const struct md_service *login = store_service_named(s, labels, url.service);
+	if (login && (streq(login->spec.name, url.service) || streq(login->meta.id, url.service)))
 		return xstrdup(value);
 	return xasprintf("http://%s_%s", stack, url_rest(value));
+}
+
+/* Returns the value for a variant. If the variant's stack means another service by the login's name, it has the id. */
+static char *inherited_login_url(const struct search *search, const struct str_map *labels, const char *value)
+{
+	struct door_auth_url url;
+	CLEAN_FREE char *full = route_login_url(search->s, labels, value);
+	if (door_auth_url_parse(full, &url, NULL))
+		return TAKE(full);
+
+	const struct md_service *login = store_service_named(search->s, &(struct str_map){ 0 }, url.service);
+	if (login == store_service_named(search->s, &search->svc->spec.labels, url.service))
+		return TAKE(full);
+
+	/* No service has a name that begins with a dash, so the route stays closed while the login is missing. */
+	const char *rest = url_rest(full) + strlen(url.service);
+	return login ? xasprintf("http://%s%s", login->meta.id, rest) : xasprintf("http://-%s", url_rest(full));
 }
 
 /* The names of secrets and services are relative to a stack, and the variant may belong to another one. */
@@ -202,7 +223,7 @@ static void options_of(const struct search *search, const struct source *from, s
 		if (from->svc != search->svc && spec_label_names_secrets(label))
 			value = full_secret_names(search->s, labels, p->value);
 		else if (from->svc != search->svc && streq(p->key, DOOR_AUTH_FORWARD))
-			value = route_login_url(search->s, labels, p->value);
+			value = inherited_login_url(search, labels, p->value);
 		smap_set(out, p->key, value ?: p->value);
 	}
 }

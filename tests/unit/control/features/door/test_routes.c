@@ -5,6 +5,8 @@
 #include "control/model/objects/network.h"
 #include "tests/unit/control/features/door/routes_world.h"
 
+#include "control/model/stacks/release.h"
+
 static void a_name_reaches_the_nodes(void **)
 {
 	CREATE("shop",
@@ -414,6 +416,48 @@ static void authentication_follows_its_secret_and_its_service(void **)
 	assert_int_equal(route("shop")->routes.v[0].users.n, 0);
 }
 
+#define IN_STACK " " MD_LABEL_STACK "=s"
+
+static void a_short_name_means_the_service_of_the_stack(void **)
+{
+	CREATE("web", "mesh.http.host=blog.test");
+	CREATE("gate", "mesh.http.port=80");
+	CREATE("s_web", SHOP IN_STACK " mesh.split=web=1 mesh.http.auth.forward=http://gate");
+	assert_string_equal(targets("s_web"), "s_web=1 ");
+	assert_string_equal(route("s_web")->routes.v[0].auth->name, "gate"); /* The stack has none. */
+	CREATE("s_gate", "mesh.http.port=80" IN_STACK);
+	assert_string_equal(route("s_web")->routes.v[0].auth->name, "s_gate");
+
+	struct store_tx *tx = store_tx_new(w.s, w.now);
+	struct md_release *r = store_tx_create(tx, STORE_RELEASE, "release000000000000000001");
+	r->name = xstrdup("s/1");
+	r->stack = xstrdup("s");
+	r->state = MD_RELEASE_COMPLETED;
+	LIST_ADD(&r->steps)->name = xstrdup("s_gate");
+	assert_int_equal(world_commit(&w, tx), 0);
+	remove_service("s_gate");
+	assert_null(route("s_web")->routes.v[0].auth);
+
+	CREATE("t_gate", "mesh.http.port=80 " MD_LABEL_STACK "=t");
+	UPDATE("s_web", "mesh.http.auth.forward=http://t_gate");
+	assert_string_equal(route("s_web")->routes.v[0].auth->name, "t_gate");
+}
+
+static void an_inherited_login_is_not_taken_by_a_namesake_in_the_stack(void **)
+{
+	CREATE("gate", "mesh.http.port=80");
+	CREATE("s_gate", "mesh.http.port=80" IN_STACK);
+	CREATE("admin", SHOP " mesh.http.path=/admin mesh.http.auth.forward=http://gate");
+	CREATE("s_web", SHOP IN_STACK " mesh.http.match.method=POST");
+	size_t logins = 0;
+	LIST_EACH(&route("s_web")->routes, const typeof(*route("")->routes.v), r)
+		if (r->auth) {
+			assert_string_equal(r->auth->name, "gate");
+			logins++;
+		}
+	assert_int_equal(logins, 1);
+}
+
 static void no_split_leads_past_authentication(void **)
 {
 	set_staff(ANN);
@@ -645,6 +689,8 @@ int main(void)
 		TEST(policy_and_encryption_reach_the_route),
 		TEST(further_routes_inherit_protection),
 		TEST(authentication_follows_its_secret_and_its_service),
+		TEST(a_short_name_means_the_service_of_the_stack),
+		TEST(an_inherited_login_is_not_taken_by_a_namesake_in_the_stack),
 		TEST(no_split_leads_past_authentication),
 		TEST(no_port_is_guessed_that_another_route_names),
 		TEST(no_port_is_guessed_that_belongs_to_another_service_of_the_pod),
