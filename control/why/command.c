@@ -84,6 +84,12 @@ static const char *update_flag(struct inquiry *q, const struct flag_match *m)
 	return why_text(q, "%s %s ", m->flag->update, why_quote(q, m->value));
 }
 
+static void show_arguments(struct inquiry *q, struct finding *f, const struct str_list *args)
+{
+	if (!q->facts->files_hidden)
+		finding_evidence(f, "the container's arguments: %.*s", WHY_LINE_MAX, why_words(q, args, 0));
+}
+
 /* FIRST_WAS_RUN says that the task has failed because its first argument, a flag, was taken for the program. */
 enum first_argument { FIRST_UNKNOWN, FIRST_WAS_RUN };
 
@@ -112,11 +118,13 @@ static struct finding *misplaced_flags(struct inquiry *q, int severity, const st
 	}
 	if (!first)
 		return NULL;
+	if (q->facts->files_hidden)
+		first = why_text(q, "%.*s", (int)strcspn(first, "="), first);
 
 	struct finding *f =
 		why_add(q, severity, FOUND_FLAGS,
 	                "`%s` stands after the image, so it went to the container and not to meshctl", first);
-	finding_evidence(f, "the container's arguments: %.*s", WHY_LINE_MAX, why_words(q, args, 0));
+	show_arguments(q, f, args);
 	finding_mend(f, "put the flags of meshctl before the image");
 
 	bool lacks_program = role == FIRST_WAS_RUN && rest.n && *rest.v[0] == '-';
@@ -135,7 +143,7 @@ static struct finding *flags_for_program(struct inquiry *q, int severity, const 
 
 	struct finding *f = why_add(q, severity, FOUND_FLAGS,
 	                            "`%.80s` stands after the image, where the program's name belongs", args->v[0]);
-	finding_evidence(f, "the container's arguments: %.*s", WHY_LINE_MAX, why_words(q, args, 0));
+	show_arguments(q, f, args);
 	finding_mend(f, "a flag of meshctl goes before the image; one of the program goes after the program's name");
 	why_update(q, f, "--args %s",
 	           why_quotef(q, "%s %s", own->n ? why_quote(q, own->v[0]) : "PROGRAM", why_words(q, args, 0)));

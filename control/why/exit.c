@@ -53,7 +53,7 @@ static struct finding *tell_clean_exit(struct inquiry *q, int severity, const st
 	struct finding *f = why_add(q, severity, FOUND_ENDS,
 	                            "the program ends %swith exit code 0, but a service has to keep running",
 	                            at_once ? "at once " : "");
-	if (c->command.n || words->n)
+	if ((c->command.n || words->n) && !q->facts->files_hidden)
 		finding_evidence(f, "its command: %.120s%s%.120s", why_words(q, &c->command, 0),
 		                 c->command.n ? " " : "", why_words(q, words, 0));
 

@@ -244,7 +244,7 @@ struct finding *why_unhealthy(struct inquiry *q, int severity, const struct md_t
 	bool runs = !cannot_run(facts);
 	struct finding *f = runs ? tell_failing(q, severity, t, corrected) : tell_cannot_run(q, severity, t);
 
-	if (*test)
+	if (*test && !q->facts->files_hidden)
 		finding_evidence(f, "the check: %.*s", WHY_LINE_MAX, test);
 	if (facts->failed_checks && facts->check_code > 0)
 		finding_evidence(f, "it ends with exit code %lld in %s", (long long)facts->check_code,

@@ -112,6 +112,22 @@ static void put_option(struct buf *out, const char *key, const char *value)
 		buf_puts(out, *value ? MASK : "");
 }
 
+void mask_command(struct buf *out, const char *line)
+{
+	size_t program = strcspn(line, " \t\n=");
+	buf_put(out, line, program);
+	if (line[program])
+		buf_printf(out, "%c" MASK, line[program]);
+}
+
+static void put_variable(struct buf *out, const char *line)
+{
+	size_t name = strcspn(line, "=");
+	buf_put(out, line, name);
+	if (line[name])
+		buf_puts(out, line[name + 1] ? "=" MASK : "=");
+}
+
 /* ---- documents ---- */
 
 /* Takes text. True: the string has changed. */
@@ -121,6 +137,44 @@ static bool replace(json_t *string, struct buf *text)
 	if (changed)
 		(void)json_string_set_nocheck(string, buf_str(text)); /* it was cut at ASCII characters only */
 	buf_fini(text);
+	return changed;
+}
+
+/*
+ * A client fills in the values of env files and secrets before it sends a spec, so any variable or argument may have
+ * one. key is the member that has the string, and i its place in that member's list. True: the string has changed.
+ */
+static bool hide_value(const char *key, size_t i, json_t *string)
+{
+	const char *s = json_string_value(string);
+	struct buf text = { 0 };
+	if (!s || !*s)
+		return false;
+
+	bool has_program = names(" Command Entrypoint Test CreatedBy Processes ", key);
+	if (names(" Env ", key))
+		put_variable(&text, s);
+	else if (has_program && !i)
+		mask_command(&text, s);
+	else if (has_program || names(" Args Cmd Arguments ", key))
+		buf_puts(&text, MASK);
+	else
+		return false;
+	return replace(string, &text);
+}
+
+static bool hide_values(const char *key, json_t *value)
+{
+	bool changed = hide_value(key, 0, value);
+	json_t *v;
+	size_t i;
+	json_array_foreach(value, i, v) {
+		/* A row of top ends with the command line. */
+		if (streq(key, "Processes"))
+			changed |= hide_value(key, 0, json_array_get(v, json_array_size(v) - 1));
+		else
+			changed |= hide_value(key, i, v);
+	}
 	return changed;
 }
 
@@ -136,6 +190,9 @@ static bool walk(json_t *j, const char *name)
 	json_array_foreach(j, i, v)
 		changed |= walk(v, "");
 	json_object_foreach(j, key, v) {
+		if (!options && !chosen)
+			changed |= hide_values(key, v);
+
 		const char *s = json_string_value(v);
 		struct buf text = { 0 };
 		if (s && options) {
@@ -152,11 +209,18 @@ static bool walk(json_t *j, const char *name)
 	return changed;
 }
 
-/* Spares most answers the parser. */
+/* Spares other answers the parser. */
 static bool may_have_credentials(const char *json)
 {
-	return strchr(json, '@') || strcasestr(json, "Options\"") || strcasestr(json, "Opts\"") ||
-	       strcasestr(json, "LogConfig\"");
+	static const char *const signs[] = {
+		"@",           "Options\"",      "Opts\"",       "LogConfig\"",   "\"Env\"",
+		"\"Command\"", "\"Entrypoint\"", "\"Test\"",     "\"CreatedBy\"", "\"Processes\"",
+		"\"Args\"",    "\"Cmd\"",        "\"Arguments\""
+	};
+	for (size_t i = 0; i < ARRAY_SIZE(signs); i++)
+		if (strcasestr(json, signs[i]))
+			return true;
+	return false;
 }
 
 int mask_json(struct buf *json, struct mesh_err *err)

@@ -10,6 +10,7 @@
 #include "base/core/map.h"
 #include "base/core/mem.h"
 #include "control/loop/loop_time.h"
+#include "control/api/access/mask.h"
 #include "control/api/common/filters.h"
 #include "control/api/common/handler.h"
 #include "control/manager/exposure/openings.h"
@@ -42,6 +43,7 @@ struct listener {
 	bool last, ended; /* last: end when the history is read; ended: the stream has been ended */
 	bool tasks;       /* it is told when tasks change; then it has no until, and the timer is for that */
 	bool full;        /* it is told nothing of tasks until its stream has drained */
+	bool masked;      /* its user is read-only */
 	uv_timer_t timer;
 	uv_idle_t more;
 	unsigned handles;
@@ -199,11 +201,28 @@ static bool matches(const struct filters *f, const struct event *ev)
 	return filters_match(f, &facts);
 }
 
+/* The action of an exec has its command line, as in "exec_start: psql -c ...". */
+static void write_masked(struct buf *out, const struct event *ev)
+{
+	struct event shown = *ev;
+	CLEAN_BUF struct buf action = { 0 };
+	const char *line = starts_with(ev->action, "exec_") ? strchr(ev->action, ' ') : NULL;
+	if (line) {
+		buf_put(&action, ev->action, (size_t)(line + 1 - ev->action));
+		mask_command(&action, line + 1);
+		shown.action = (char *)(uintptr_t)buf_str(&action);
+	}
+	event_write(out, &shown);
+}
+
 /* Returns false when the reader must drain first. */
 static bool give(struct listener *l, const struct event *ev)
 {
 	CLEAN_BUF struct buf out = { 0 };
-	event_write(&out, ev);
+	if (l->masked)
+		write_masked(&out, ev);
+	else
+		event_write(&out, ev);
 	return stream_write(l->stream, out.data, out.len);
 }
 
@@ -349,7 +368,9 @@ void api_events(struct req *r)
 		return;
 	struct events *e = a->events;
 	struct listener *l = XNEW(struct listener);
-	*l = (struct listener){ .events = e, .filters = f, .since = since, .until = until };
+	*l = (struct listener){
+		.events = e, .filters = f, .since = since, .until = until, .masked = r->read_only_user != NULL
+	};
 	dlist_push(e->listeners, l);
 	l->handles = 2;
 	(void)uv_timer_init(a->loop, &l->timer); /* neither can fail */

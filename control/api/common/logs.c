@@ -76,7 +76,7 @@ void log_line_format(struct buf *out, const struct log_request *q, const struct 
 		buf_printf(&line, ".%09lldZ ", (long long)(l->time_ns % NS_PER_SEC));
 	}
 	if (q->details) {
-		bool chosen = l->chosen && *l->chosen;
+		bool chosen = l->chosen && *l->chosen && !q->masked;
 		buf_puts(&line, chosen ? l->chosen : "");
 		if (*l->task)
 			buf_printf(&line,
@@ -110,6 +110,7 @@ static int query_tail(struct req *r, int64_t *out, struct mesh_err *err)
 int log_request_parse(struct req *r, struct log_request *q, struct mesh_err *err)
 {
 	*q = (struct log_request){ .timestamps = req_flag(r, "timestamps"), .details = req_flag(r, "details") };
+	q->masked = r->read_only_user != NULL;
 	q->opts.out = req_flag(r, "stdout");
 	q->opts.err = req_flag(r, "stderr");
 	q->opts.follow = req_flag(r, "follow");

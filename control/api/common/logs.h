@@ -13,6 +13,7 @@
 struct log_request {
 	struct agent_log_opts opts;
 	bool timestamps, details, tty;
+	bool masked; /* its user is read-only, so the details have no chosen variables and labels */
 	char service[MESH_ID_LEN +
 	             1]; /* a followed service: tasks that start later are added; "": only the given tasks */
 };

@@ -470,6 +470,8 @@ static void on_services(void *arg, const struct store *s, struct why_facts *fact
 		if (r->read_only_user)
 			why_facts_hide_files(facts);
 		why_answer_of(r->api, s, r->data, facts, NULL, &what.services);
+		if (r->read_only_user)
+			why_hide_values(&what.services);
 		what.connects = !req_flag(r, "noconnect");
 		start_visit(what, r->api->ops->store(r->api->arg));
 	} else if (req_live(r)) {

@@ -8,8 +8,7 @@
 #include "control/model/implied.h"
 #include "control/model/objects/network.h"
 
-/* The changes repeat values under other keys, so a read-only user's specs are masked before they are compared. */
-static json_t *spec_json(const struct req *r, const struct md_service_spec *spec)
+static json_t *spec_json(const struct md_service_spec *spec, bool masked)
 {
 	struct jw w = { 0 };
 	json_t *j = NULL;
@@ -17,7 +16,7 @@ static json_t *spec_json(const struct req *r, const struct md_service_spec *spec
 	md_service_spec_spell_out(shown);
 	md_json_write(&w, &md_service_spec_schema, shown);
 	sch_free(&md_service_spec_schema, shown);
-	if ((r->read_only_user && mask_json(&w.b, NULL)) || md_json_parse(w.b.data, w.b.len, &j, NULL))
+	if ((masked && mask_json(&w.b, NULL)) || md_json_parse(w.b.data, w.b.len, &j, NULL))
 		j = json_object();
 	buf_fini(&w.b);
 	return j;
@@ -43,11 +42,20 @@ static void write_json(struct jw *w, const char *key, const json_t *v)
 	jw_kraw(w, key, buf_str(&text));
 }
 
+static bool restarts(const struct md_service_spec *earlier, const struct md_service_spec *spec)
+{
+	JSON_CLEAN from = spec_json(earlier, false);
+	JSON_CLEAN to = spec_json(spec, false);
+	return spec_changes_restart(from, to) != SPEC_RESTARTS_NONE;
+}
+
+/* The changes repeat values under other keys, so a read-only user's specs are masked before they are compared. */
 static void write_entry(struct jw *w, const struct req *r, const struct md_history *h, size_t i)
 {
 	const struct md_history_entry *e = &h->v[i];
-	JSON_CLEAN spec = spec_json(r, &e->spec);
-	JSON_CLEAN earlier = spec_json(r, &h->v[i ? i - 1 : 0].spec);
+	const struct md_service_spec *before = &h->v[i ? i - 1 : 0].spec;
+	JSON_CLEAN spec = spec_json(&e->spec, r->read_only_user != NULL);
+	JSON_CLEAN earlier = spec_json(before, r->read_only_user != NULL);
 	JSON_CLEAN from = with_network_names(r->store, earlier);
 	JSON_CLEAN to = with_network_names(r->store, spec);
 	JSON_CLEAN changes = spec_changes(from, to);
@@ -58,7 +66,7 @@ static void write_entry(struct jw *w, const struct req *r, const struct md_histo
 	else
 		jw_kstr(w, "CreatedAt", "");
 	jw_kbool(w, "Current", i == h->n - 1);
-	jw_kbool(w, "Restarts", spec_changes_restart(from, to) != SPEC_RESTARTS_NONE);
+	jw_kbool(w, "Restarts", restarts(before, &e->spec));
 	write_json(w, "Changes", changes);
 	write_json(w, "Spec", spec);
 	jw_close(w, '}');

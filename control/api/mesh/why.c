@@ -50,6 +50,8 @@ static void on_facts(void *arg, const struct store *s, struct why_facts *facts)
 			why_facts_hide_files(facts);
 		facts->checked = q->connect ? &q->checked : NULL;
 		why_answer_of(r->api, s, &q->subject, facts, &q->doctor, &answer);
+		if (r->read_only_user)
+			why_hide_values(&answer);
 		for (size_t i = 0; r->read_only_user && i < answer.findings.n; i++)
 			FINDERS_EACH(f, hide)
 				f->findings->hide(&answer.findings.v[i]);

@@ -42,3 +42,5 @@ typedef void (*doctor_surveyed)(void *arg, struct findings *all);
 struct visit *doctor_survey(struct api *a, doctor_surveyed done, void *arg);
 /* No callback follows. v may be NULL. */
 void doctor_survey_cancel(struct visit *v);
+/* For read-only users: the remedies lose what they quote from a spec, because it may come from an env file. */
+void why_hide_values(struct why_answer *answer);

@@ -189,3 +189,24 @@ void why_answer_of(struct api *a, const struct store *s, const struct why_subjec
 	for (size_t i = 0; i < out->findings.n; i++)
 		hide_passwords(&out->findings.v[i]);
 }
+
+static void hide_values(struct finding *f)
+{
+	struct str_list shown = { 0 };
+	for (size_t i = 0; i < f->commands.n; i++) {
+		const char *command = smap_get(&f->plain, f->commands.v[i]) ?: f->commands.v[i];
+		if (*command)
+			strs_add_once(&shown, command);
+	}
+	strs_clear(&f->commands);
+	f->commands = shown;
+
+	if (f->plain.n)
+		strs_clear(&f->lines);
+}
+
+void why_hide_values(struct why_answer *answer)
+{
+	LIST_EACH(&answer->findings, struct finding, f)
+		hide_values(f);
+}

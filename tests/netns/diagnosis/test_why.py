@@ -184,7 +184,7 @@ def test_a_read_only_user_gets_no_files_and_no_passwords(broken: Any) -> None:
                    "dst=/d,volume-opt=type=nosuchfs,volume-opt=device=//anna:hunter2@127.0.0.1/d", IMAGE)
     wait_for(lambda: "hunter2" in json.dumps([t["Status"] for t in broken.tasks("share")]) and events(broken, "problem")["share"], 20, "the error", every=1)
     answer = broken.raw(1, "GET", "/_mesh/why?watch=0&name=share", headers={"X-Mesh-Read-Only": "guest"})[1]
-    assert names_cause_and_remedy(answer, "mount", ["//anna:****"], "--mount-rm /d") and "hunter2" not in json.dumps([answer, events(broken, "problem")])
+    assert names_cause_and_remedy(answer, "mount", ["//anna:****"], "--mount-rm VALUE") and "hunter2" not in json.dumps([answer, events(broken, "problem")])
     status, answer = broken.raw(1, "GET", "/_mesh/why?watch=0&name=typo", headers={"X-Mesh-Read-Only": "guest"})
     assert status == 200 and answer["Findings"][0]["Cause"] == "command" and "did you mean" not in json.dumps(answer)
     assert "did you mean" not in events(broken, "problem")["typo"]["mend"]

@@ -2,6 +2,8 @@
 """service history, service rollback --to, and stack deploy --dry-run."""
 import json
 import re
+import time
+from pathlib import Path
 from typing import Any
 
 from meshlab import IMAGE, Lab, wait_for
@@ -53,6 +55,34 @@ def test_the_history_shows_a_read_only_user_no_password(lab: Lab) -> None:
     status, said = lab.raw(1, "GET", "/_mesh/services/web/history", headers=guest)
     assert status == 200 and "pass=********" in str(said) and "hunter2" not in str(said)
     assert lab.raw(1, "POST", "/_mesh/services/web/rollback?to=1", headers=guest)[0] == 403
+
+
+def test_a_read_only_user_sees_no_value_of_an_env_file(lab: Lab, tmp_path: Path) -> None:
+    def seen(path: str, read_only: bool) -> str:
+        status, said = lab.raw(1, "GET", path, headers={"X-Mesh-Read-Only": "guest"} if read_only else {})
+        assert status == 200, (path, said)
+        return str(said)
+
+    common = {"image": IMAGE, "env_file": ".env", "stop_grace_period": "0s"}
+    here = {"placement": {"constraints": ["node.hostname==n1"]}}
+    (tmp_path / ".env").write_text("PW=hunter2\n")
+    (tmp_path / "s.yml").write_text(json.dumps({"services": {
+        "db": {**common, "command": ["sh", "-c", "echo up; sleep 1000; : ${PW}"], "deploy": here, "logging": {"options": {"env": "PW"}},
+               "healthcheck": {"test": ["CMD", "true", "${PW}"], "interval": "200ms"}},
+        "ends": {**common, "command": ["true", "--env", "A=${PW}"], "deploy": {"restart_policy": {"delay": "10s"}}}}}))
+    lab.meshctl(1, "stack", "deploy", "-d", "--env-file", str(tmp_path / ".env"), "-c", str(tmp_path / "s.yml"), "s")
+    wait_for(lambda: "hunter2" in seen("/_mesh/why?watch=0&name=s_ends", False), 30, "the finding")
+    assert "hunter2" not in seen("/_mesh/why?watch=0&name=s_ends", True)
+
+    wait_for(lambda: "hunter2" in seen("/services/s_db/logs?stdout=1&details=1", False), 30, "the log")
+    lab.meshctl(1, "service", "update", "-d", "--label-add", "a=b", "s_db")
+    container = "/containers/" + lab.docker(1, "ps", "-q", "-f", "name=s_db").stdout.strip()
+    lab.docker(1, "exec", container.split("/")[2], "true", "hunter2")
+    for path in ("/services", "/services/s_db", "/_mesh/services/s_db/history", "/tasks", "/containers/json", container + "/json",
+                 container + "/top", container + "/logs?stdout=1&details=1", "/services/s_db/logs?stdout=1&details=1", f"/events?since=1&until={time.time()}"):
+        assert "hunter2" in seen(path, False) and "hunter2" not in seen(path, True), path
+    for path in "/_mesh/stacks/s", "/_mesh/services/s_db", "/_mesh/tasks", "/system/df":
+        assert "hunter2" not in seen(path, True), path
 
 
 def stack(key: str, replicas: int, more: str) -> str:

@@ -202,7 +202,8 @@ static void services_and_tasks_are_masked(void **)
 	static const char *const paths[] = { "/services", "/services/up", "/tasks" };
 	expect(201, "POST", "/services/create",
 	       "{\"Name\":\"up\",\"TaskTemplate\":{\"LogDriver\":{\"Name\":\"local\",\"Options\":{\"splunk-token\":"
-	       "\"hunter2\",\"max-size\":\"1m\"}},\"ContainerSpec\":{\"Image\":\"bb:1\",\"Mounts\":[{\"Type\":"
+	       "\"hunter2\",\"max-size\":\"1m\"}},\"ContainerSpec\":{\"Image\":\"bb:1\","
+	       "\"Env\":[\"A=hunter2\"],\"Args\":[\"hunter2\"],\"Mounts\":[{\"Type\":"
 	       "\"volume\","
 	       "\"Target\":\"/d\",\"VolumeOptions\":{\"DriverConfig\":" CIFS "}}]}}}");
 	wait_for("/tasks", "0.Status.State", "running");
@@ -227,6 +228,13 @@ static void what_is_masked(void **)
 		{ O("user=anna%a,rw"), O("user=anna%" MASK ",rw") },
 		{ O("name=admin,secret=QVFE=="), O("name=admin,secret=" MASK) },
 		{ O("addr=nas,nfsvers=4,size=10%"), NULL },
+		{ "{\"Env\":[\"A=b=c\",\"B=\",\"C\"]}", "{\"Env\":[\"A=" MASK "\",\"B=\",\"C\"]}" },
+		{ "{\"Command\":[\"sh\",\"-c\"],\"Args\":[\"a\"]}",
+		  "{\"Command\":[\"sh\",\"" MASK "\"],\"Args\":[\"" MASK "\"]}" },
+		{ "[{\"Command\":\"redis --pass a\"}]", "[{\"Command\":\"redis " MASK "\"}]" },
+		{ "{\"Test\":[\"CMD-SHELL\",\"a\"]}", "{\"Test\":[\"CMD-SHELL\",\"" MASK "\"]}" },
+		{ "{\"Processes\":[[\"root\",\"db -p a\"]]}", "{\"Processes\":[[\"root\",\"db " MASK "\"]]}" },
+		{ "{\"Labels\":{\"env\":\"a=b\",\"command\":\"a b\"}}", NULL },
 		{ "{\"Mountpoint\":\"/a\",\"Options\":null,\"Status\":{\"key\":\"a\"}}",
 		  "{\"Mountpoint\":\"/a\",\"Options\":null}" },
 		{ "{\"Options\":{\"device\":\"//anna:a@b@nas/x\"}}",
