@@ -4,6 +4,7 @@
 #include "base/text/base64.h"
 #include "control/features/follow/requests.h"
 #include "control/manager/store/restoring.h"
+#include "control/features/follow/requests.h"
 #include "control/manager/store/secret_text.h"
 #include "control/model/json.h"
 #include "control/model/labels/labels.h"
@@ -113,7 +114,10 @@ static int put_files(struct jw *w, const struct store *s, const struct str_map *
 static int put_secrets(struct jw *w, const struct store *s, const struct md_follow *f, struct mesh_err *err)
 {
 	const struct md_repository *r = f->repository;
-	int rc = put_secret(w, "Key", s, r->key_secret, err);
+	int rc = follow_check_key(r, err);
+	if (rc)
+		return rc;
+	rc = put_secret(w, "Key", s, r->key_secret, err);
 	if (rc)
 		return rc;
 	rc = put_secret(w, "Logins", s, r->registry_secret, err);

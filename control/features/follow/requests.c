@@ -74,6 +74,15 @@ static int check_url(const char *url, struct mesh_err *err)
 	return 0;
 }
 
+int follow_check_key(const struct md_repository *r, struct mesh_err *err)
+{
+	if (url_after(r->url, "http") && !streq(r->key_secret, ""))
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "http:// would send secret %.100s in clear: follow the repository by https:// or ssh",
+		                 r->key_secret);
+	return 0;
+}
+
 int follow_file_secret(const struct store *s, const char *name, const struct md_secret **out, struct mesh_err *err)
 {
 	/* The cluster's own secrets have a colon in their names. */
@@ -130,7 +139,10 @@ static int check_repository(const struct store *s, const struct md_repository *r
 	if (rc)
 		return rc;
 
-	return check_url(r->url ?: "", err);
+	rc = check_url(r->url ?: "", err);
+	if (rc)
+		return rc;
+	return follow_check_key(r, err);
 }
 
 static int check_stack(const char *stack, struct mesh_err *err)

@@ -36,3 +36,5 @@ void follow_first_release(struct store_tx *tx, const char *stack);
 [[nodiscard]] int follow_check_unused(const struct store *s, const struct md_secret *o, struct mesh_err *err);
 /* Begins a state, and forgets the problems of the last one. */
 void follow_enter(struct md_follow_status *st, enum md_follow_state state, int64_t now);
+/* Refuses a token that would travel in clear. An earlier version may have stored such settings. */
+[[nodiscard]] int follow_check_key(const struct md_repository *r, struct mesh_err *err);

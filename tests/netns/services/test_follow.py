@@ -20,6 +20,7 @@ import pytest
 import repository
 from door import Door
 from meshlab import IMAGE, IMAGE2, Lab, run, wait_for
+from pebble import self_signed
 from repository import Repository
 
 HOOK = "/.well-known/mesh/push/shop"
@@ -58,7 +59,7 @@ def container(lab: Lab) -> Any:
 def serve(lab: Lab, folder: Path, port: int = 9000, *pem: str, where: int = 0) -> str:
     p = lab.spawn(where, sys.executable, repository.__file__, str(folder), str(port), *pem, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
     assert p.stdout.readline() == "listening\n"
-    return f"http://{lab.client_addr}:{port}"
+    return f"{'https' if pem else 'http'}://{lab.client_addr}:{port}"
 
 
 def signature(body: str, secret: bytes = b"sesame") -> str:
@@ -304,17 +305,23 @@ def test_ends_of_releases_are_posted(lab: Lab, tmp_path: Path) -> None:
     assert lab.get(1, "/_mesh/follows") == []
 
 
-def test_a_token_goes_only_to_its_server(lab: Lab, tmp_path: Path) -> None:
+def test_a_token_goes_only_to_its_server(fresh_lab: Any, tmp_path: Path) -> None:
+    roots, pem = tmp_path / "roots.pem", tmp_path / "server.pem"
+    lab = fresh_lab(nodes=1, plane="nft", env={"SSL_CERT_FILE": str(roots)})
+    certificate, key = self_signed(tmp_path, "git", f"IP:{lab.client_addr}")
+    roots.write_text(certificate.read_text())
+    pem.write_text(certificate.read_text() + key.read_text())
     repo, sub = Repository(tmp_path, "private"), Repository(tmp_path, "private2")
-    url, commit = serve(lab, tmp_path) + "/private.git", sub.push({"env": "A=1"})
+    url, commit = serve(lab, tmp_path, 9000, str(pem)) + "/private.git", sub.push({"env": "A=1"})
     add_submodule(repo, "../private2.git", commit, {"stack.yml": idle("env_file: sub/env")})
     (tmp_path / "password").write_text("p@ss/$word")
     assert "--key-secret" in follow(lab, url, rc=1)
     assert "cannot fetch" in lab.meshctl(1, "why", "shop", rc=None).stdout
     lab.meshctl(1, "secret", "create", "token", "-", stdin="p@ss/$word\n")
+    assert "in clear" in follow(lab, url.replace("https", "http"), "--key-secret", "token", rc=1)
     follow(lab, url, "--key-secret", "token")
     assert container(lab)["Env"] == ["A=1"]
-    add_submodule(repo, serve(lab, tmp_path, 9001) + "/private2.git", commit, {})
+    add_submodule(repo, serve(lab, tmp_path, 9001, str(pem)) + "/private2.git", commit, {})
     assert "asks for a login" in follow(lab, url, "--key-secret", "token", rc=1)
 
 

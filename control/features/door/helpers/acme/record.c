@@ -18,23 +18,9 @@
 
 enum action { ACTION_SET, ACTION_REMOVE };
 
-/*
- * Takes PROVIDER, add or rm, RECORD and VALUE. The scripts need the functions of acme.sh, which runs its arguments as a
- * command when it has defined them.
- */
-static const char provider_script[] = "mesh_fail() { echo \"" ACME_PROGRAM ": $1\"; exit $2; }\n"
-				      "mesh_main=$(command -v acme.sh) ||\n"
-				      "  mesh_fail 'DNS providers need the package acme.sh on every manager' 127\n"
-				      "mesh_scripts=$(dirname \"$(readlink -f \"$mesh_main\")\")/dnsapi\n"
-				      "mesh_name=dns_${1#dns_} mesh_verb=$2 mesh_record=$3 mesh_value=$4\n"
-				      "[ -f \"$mesh_scripts/$mesh_name.sh\" ] ||\n"
-				      "  mesh_fail \"there is no DNS provider $1: see $mesh_scripts\" 1\n"
-				      "export HOME=. TMPDIR=. LE_WORKING_DIR=. DOMAIN_CONF=./domain.conf\n"
-				      "touch account.conf domain.conf\n"
-				      "set -- _initpath\n"
-				      ". \"$mesh_main\"\n"
-				      ". \"$mesh_scripts/$mesh_name.sh\"\n"
-				      "\"${mesh_name}_$mesh_verb\" \"$mesh_record\" \"$mesh_value\"\n";
+static const char provider_script[] = {
+#embed "provider.sh" suffix(, 0)
+};
 
 static bool is_program(const struct record_setter *setter)
 {
