@@ -136,7 +136,8 @@ static_assert(sizeof(struct abi_config) == 80, "config");
 
 /*
  * The daemon deletes the entries of a UDP flow that has been idle for this long (docs/internals/bpf-tables.md). A flow is a
- * single exchange until it has a datagram ABI_UDP_EXCHANGE_NS after its first, and a session from then on.
+ * single exchange until it has a datagram ABI_UDP_EXCHANGE_NS after its first, and a session from then on. A single exchange that
+ * was answered lasts as long as a session while its table has room.
  */
 #define ABI_UDP_EXCHANGE_NS (2ULL * 1000000000)
 #define ABI_UDP_SINGLE_NS (30ULL * 1000000000)
@@ -548,6 +549,7 @@ enum abi_flow_flags {
 	FLOW_FIN_CLIENT = 1,
 	FLOW_SINGLE = 1, /* UDP: it is no session yet */
 	FLOW_FIN_TASK = 2,
+	FLOW_ANSWERED = 2, /* UDP: the task has sent on it; in "udp_vip_flows" only the entry of the answers says so */
 	FLOW_DIRECT = 4,
 	FLOW_HALF = 8,
 	FLOW_ASKED = 16, /* the task refused it; its client was made to retry */

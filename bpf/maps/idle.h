@@ -27,3 +27,10 @@ static __always_inline void note_datagram(struct abi_flow *f)
 	f->seen_ns = now;
 	f->flags &= ~FLOW_SINGLE;
 }
+
+static __always_inline void note_datagram_of_task(struct abi_flow *f)
+{
+	if (!(f->flags & FLOW_ANSWERED))
+		f->flags |= FLOW_ANSWERED;
+	note_datagram(f);
+}

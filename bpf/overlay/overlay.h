@@ -23,7 +23,7 @@ GLOBAL_SUBPROG int undo_vip(struct __sk_buff *skb, struct packet *p)
 	if (!f)
 		return may_be_older(p) ? NOT_KNOWN : 0;
 	if (k.proto == IPPROTO_UDP)
-		note_datagram(f);
+		note_datagram_of_task(f);
 	r.saddr = f->dst;
 	return rewrite(skb, p, &r);
 }

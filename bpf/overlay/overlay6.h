@@ -144,7 +144,7 @@ GLOBAL_SUBPROG int undo_vip6(struct __sk_buff *skb, struct packet *p)
 	struct abi_flow *f = proto_get(vip_flows, k.proto == IPPROTO_UDP, &k);
 
 	if (f && k.proto == IPPROTO_UDP)
-		note_datagram(f);
+		note_datagram_of_task(f);
 	return f ? rewrite6(skb, p, f->dst, p->daddr) : 0;
 }
 

@@ -59,6 +59,8 @@ GLOBAL_SUBPROG int vxlan6(struct __sk_buff *skb)
 			return drop(DROP_CLEAR);
 		if (!is_host_addr6(&p.src) && !is_loopback6(&p.src))
 			return drop(DROP_UNKNOWN_SRC);
+		if (p.proto == IPPROTO_UDP)
+			note_listener(skb);
 		return to_client6(skb, &p.src, &p.dst);
 	}
 	return p.fragment ? IS_LATER_FRAGMENT : from_ingress(skb, &p, &a);

@@ -64,8 +64,11 @@ static __noinline int on_tunnelled(ctx_t *ctx)
 	if (!is_answer(rt, eth, ip) || !is_node(node) || !is_for_us(ctx, rt, data) ||
 	    !route_to_client(ctx, rt, ip, &out))
 		return CTX_PASS;
+	bool udp = ip->protocol == IPPROTO_UDP;
 	if (bpf_xdp_adjust_head(ctx, OUTER_LEN))
 		return CTX_PASS;
+	if (udp)
+		note_listener(ctx);
 	struct abi_events *ev = events_of();
 	if (ev) {
 		ev->n[EVENT_DECAP]++;

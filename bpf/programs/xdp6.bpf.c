@@ -93,9 +93,12 @@ int xdp_answer6(ctx_t *ctx)
 	    !is_outer(ctx, outer, data + OUTER_UDP, vx) || vx->vni != bpf_htonl(rt->ingress_vni << 8))
 		return CTX_PASS;
 	__be32 node = outer->saddr;
+	bool udp = ip->nexthdr == IPPROTO_UDP;
 	if (!is_answer(eth, ip) || !is_node(node) || !is_for_us(ctx, rt, data) || !route_to6(ctx, rt, ip, &out) ||
 	    bpf_xdp_adjust_head(ctx, OUTER_LEN))
 		return CTX_PASS;
+	if (udp)
+		note_listener(ctx);
 	struct abi_events *ev = events_of();
 	if (ev) {
 		ev->n[EVENT_DECAP]++;

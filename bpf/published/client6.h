@@ -11,6 +11,7 @@
 
 #include "bpf/tunnel/encap.h"
 #include "bpf/published/fragment6.h"
+#include "bpf/published/listeners.h"
 #include "bpf/published/overlap.h"
 #include "bpf/packet/refuse6.h"
 #include "bpf/packet/route.h"
@@ -224,5 +225,7 @@ static __always_inline int give_back(struct __sk_buff *skb, const struct packet 
 			(void)set_macs(skb, reply_mac, p->smac);
 		note_first(skb, p, 0, node, f->flags & FLOW_ENCRYPTED);
 	}
+	if (p->proto == IPPROTO_UDP && !f->node)
+		note_listener(skb);
 	return send_answer(skb, node, &r.src, &r.dst, p->smac, f->flags & FLOW_ENCRYPTED);
 }

@@ -239,7 +239,10 @@ static __always_inline void flow_state(struct __sk_buff *skb, struct abi_flow *f
 			settle(k, f);
 		return;
 	}
-	note_datagram(f);
+	if (k)
+		note_datagram(f);
+	else
+		note_datagram_of_task(f);
 }
 
 /* Does the task see the ingress node's address in place of the client's? */

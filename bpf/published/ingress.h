@@ -4,6 +4,7 @@
 
 #include "bpf/overlay/policy.h"
 #include "bpf/tunnel/encap.h"
+#include "bpf/published/listeners.h"
 #include "bpf/published/overlap.h"
 #include "bpf/published/search.h"
 
@@ -88,6 +89,8 @@ static __always_inline int give_back(struct __sk_buff *skb, const struct packet 
 			(void)set_macs(skb, reply_mac, p->smac);
 		fragment_note(skb, p, 0, node, node ? published_vni(f->flags & FLOW_ENCRYPTED) : 0);
 	}
+	if (p->proto == IPPROTO_UDP && !f->node)
+		note_listener(skb);
 	return send_answer(skb, r.saddr, r.daddr, node, p->smac, f->flags & FLOW_ENCRYPTED);
 }
 #endif

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "bpf/published/dial.h"
+#include "bpf/published/listeners.h"
 
 /*
  * Jiffies for which a CPU caches the route to a node: looking up route and neighbour takes half of a packet's time.

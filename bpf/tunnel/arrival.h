@@ -17,6 +17,8 @@ static __always_inline int from_answer(struct __sk_buff *skb, struct packet *p, 
 		return drop(DROP_CLEAR);
 	if (!is_host_addr(p->saddr) && !is_loopback(p->saddr))
 		return is_probe(skb) ? to_prober(skb) : drop(DROP_UNKNOWN_SRC);
+	if (p->proto == IPPROTO_UDP)
+		note_listener(skb);
 	return to_client(skb, p->saddr, p->daddr);
 }
 

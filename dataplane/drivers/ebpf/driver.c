@@ -20,11 +20,14 @@
 #define FLOWS_FULL                                                                                                     \
 	"the table of open connections is full, and the busiest services here get no new ones: raise meshd --flows"
 
+#define UNREAD_EVERY_NS (60 * NS_PER_SEC) /* a third of a session's time */
+
 struct ebpf_driver {
 	struct fib *fib;
 	bool ipsec; /* there are IPsec policies: the VXLAN device encapsulates */
 	struct xdp_uplinks xdp_uplinks;
 	struct stale_watch stale;
+	int64_t unread_at; /* when check_unread() is due */
 };
 
 static struct ebpf_driver *state_of(const struct node *node)
@@ -224,9 +227,31 @@ static void check_flows(struct node *node)
 	node->driver_problem = full ? FLOWS_FULL : NULL;
 }
 
+/* No hook sees a datagram for an unconnected socket until its program reads it. */
+static void check_unread(struct node *node)
+{
+	CLEAN_VEC struct sd_socks socks = { 0 };
+	CLEAN_VEC struct ebpf_cookies unread = { 0 };
+	int64_t now = clock_mono_ns();
+
+	if (!node->swept || now < state_of(node)->unread_at)
+		return;
+	state_of(node)->unread_at = now + UNREAD_EVERY_NS;
+	MAP_FOREACH(&node->tasks, e) {
+		const struct dp_task *t = e->value;
+		if (sd_inuse(t->pid).udp > 1)                                       /* one is the resolver's */
+			(void)sd_dump(t->sd, IPPROTO_UDP, 1u << TCP_CLOSE, &socks); /* the next look comes in time */
+	}
+	VEC_EACH(&socks, const struct sd_sock, s)
+		if (s->queued)
+			vec_push(&unread, sd_cookie(s));
+	ebpf_renew_sockets(node->ebpf, &unread, now);
+}
+
 static void poll_kernel(struct node *node)
 {
 	check_flows(node);
+	check_unread(node);
 	check_ipsec(node);
 	xdp_uplinks_check(&state_of(node)->xdp_uplinks, node->ebpf, false);
 	stale_confirm(&state_of(node)->stale, node->uplinks.data, node->uplinks.len);

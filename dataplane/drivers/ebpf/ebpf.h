@@ -330,6 +330,9 @@ void ebpf_del_port(struct ebpf *e, uint8_t proto, uint16_t published);
 /* Flows to address that came in at the node from, count as having come in at to; NULL: at this one. */
 void ebpf_flow_redirect(struct ebpf *e, const struct ip_addr *address, const struct ip_addr *from,
                         const struct ip_addr *to);
+/* The UDP sockets with these cookies keep their flows to virtual IPs as if they had read now. It sorts the cookies. */
+struct ebpf_cookies VEC(uint64_t);
+void ebpf_renew_sockets(struct ebpf *e, struct ebpf_cookies *cookies, int64_t now);
 /* Forgets all flows of a task address (dead tasks; ebpf_del_endpoint does it too). */
 void ebpf_flow_purge(struct ebpf *e, const struct ip_addr *task);
 

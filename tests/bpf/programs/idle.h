@@ -8,6 +8,7 @@
 
 #define SINGLE 3000
 #define SESSION 3001
+#define UNANSWERED 3002
 
 static void sweep_after(int seconds)
 {
@@ -36,7 +37,7 @@ static void age_flows(enum abi_table t, int seconds)
 	assert_int_equal(map_each(a.fd, sizeof(struct abi_flow_key), sizeof(struct abi_flow), age_flow, &a), 0);
 }
 
-static void a_single_exchange_ends_before_a_session(void **)
+static void an_unanswered_datagram_ends_before_a_session(void **)
 {
 	sweep_after(1000);
 	uint64_t evicted = table_stats("udp_flows").evicted;
@@ -47,16 +48,57 @@ static void a_single_exchange_ends_before_a_session(void **)
 	client_sends(SINGLE, UDP, 0, 0);
 	age_flows(TABLE_UDP_FLOWS, 0);
 	task_sends(SINGLE, UDP, 0);
+	client_sends(UNANSWERED, UDP, 0, 0);
 
 	sweep_after(28);
-	assert_int_equal(table_stats("udp_flows").used, 2);
+	assert_int_equal(table_stats("udp_flows").used, 3);
 	sweep_after(33);
-	assert_int_equal(table_stats("udp_flows").used, 1);
+	assert_int_equal(table_stats("udp_flows").used, 2);
 	sweep_after(178);
+	task_sends(SINGLE, UDP, 0);
 	task_sends(SESSION, UDP, 0);
 	sweep_after(183);
 	assert_int_equal(table_stats("udp_flows").used, 0);
 	assert_int_equal(table_stats("udp_flows").evicted, evicted);
+}
+
+static uint64_t udp_flows_used(void)
+{
+	return table_stats("udp_flows").used + table_stats("udp_flows_overflow").used;
+}
+
+static void a_flood_of_answered_queries_gives_its_room_back(void **)
+{
+	sweep_after(1000);
+	for (int port = SHORT; port < SHORT + OTHERS; port++) {
+		client_sends(port, UDP, 0, 0);
+		task_sends(port, UDP, 0);
+	}
+	uint64_t flooded = udp_flows_used();
+
+	sweep_after(33);
+	assert_true(udp_flows_used() < flooded / 2);
+	sweep_after(183);
+	assert_int_equal(udp_flows_used(), 0);
+}
+
+static void unread_datagrams_keep_the_flow_of_their_socket(void **)
+{
+	const int fd = e->table_fd[TABLE_UDP_SOCKS];
+	const int64_t now = clock_mono_ns();
+	struct abi_sock entry = { .seen = (uint32_t)(now >> ABI_SEEN_SHIFT) };
+	const struct abi_sock_key unread = { .cookie = 7, .kind = SOCK_REVERSE };
+	const struct abi_sock_key idle = { .cookie = 8, .kind = SOCK_REVERSE };
+	uint64_t cookies[] = { 9, 7 };
+
+	assert_int_equal(bpf_map_update_elem(fd, &unread, &entry, BPF_ANY), 0);
+	assert_int_equal(bpf_map_update_elem(fd, &idle, &entry, BPF_ANY), 0);
+	ebpf_renew_sockets(e, &(struct ebpf_cookies){ cookies, 2, 2 }, now + 170 * NS_PER_SEC);
+	sweep_after(300);
+	assert_int_equal(bpf_map_lookup_elem(fd, &unread, &entry), 0);
+	assert_int_not_equal(bpf_map_lookup_elem(fd, &idle, &entry), 0);
+	sweep_after(360);
+	assert_int_not_equal(bpf_map_lookup_elem(fd, &unread, &entry), 0);
 }
 
 static void answers_alone_keep_both_entries_of_a_flow_to_a_service(void **)
@@ -73,7 +115,10 @@ static void answers_alone_keep_both_entries_of_a_flow_to_a_service(void **)
 	sweep_after(1000);
 	task_calls(SINGLE, UDP, 0);
 	task_calls(SESSION, UDP, 0);
-	age_flows(TABLE_UDP_VIP_FLOWS, 10);
+	run_row(&back);
+	sweep_after(45);
+	assert_int_equal(table_stats("udp_vip_flows").used, 2);
+	age_flows(TABLE_UDP_VIP_FLOWS, 100);
 	run_row(&back);
 
 	sweep_after(100);
@@ -130,5 +175,40 @@ static void quiet_sessions_keep_their_task_after_scaling_up(void **)
 	for (int f = 0; f < 100; f++)
 		ended_flows += datagram_goes_to(f) >= 2;
 	assert_in_range(ended_flows, 25, 75);
+	ebpf_del_service(e, 77);
+}
+
+/* A task of the crowd sends to the client of datagram_goes_to(f). */
+static void crowd_answers(int f)
+{
+	run_row(&(struct row){
+		"an answer",
+		PROG_VXLAN,
+		VX,
+		{ .smac = T2_MAC, .dmac = REPLY_MAC, N1_TO_CLIENT(8099, (uint16_t)(30000 + f)), .proto = UDP },
+		TC_ACT_REDIRECT,
+		.vni = INGRESS_VNI,
+		.from = N2 });
+}
+
+static void clients_that_only_listen_keep_their_task_after_scaling_up(void **)
+{
+	enum dp_backend_state states[CROWD];
+	int at[100];
+
+	begin_crowd(states, 2);
+	for (int f = 0; f < 100; f++)
+		at[f] = datagram_goes_to(f);
+	age_hashes(0);
+	states[2] = states[3] = DP_SERVING;
+	set_affine(states, NULL, 0);
+
+	age_service(77, 170);
+	for (int f = 0; f < 100; f++)
+		crowd_answers(f);
+	age_service(77, 1000);
+	age_hashes(0);
+	for (int f = 0; f < 100; f++)
+		assert_int_equal(datagram_goes_to(f), at[f]);
 	ebpf_del_service(e, 77);
 }

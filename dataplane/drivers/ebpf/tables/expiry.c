@@ -38,11 +38,14 @@ struct sweep {
 	unsigned table;
 	int fd, other_fd; /* other_fd: the table's overflow, or the table of this overflow; it may be -1 */
 	struct swept swept;
+	bool crowded;
 };
 
 static bool is_over(const struct sweep *s, const void *key, const void *value)
 {
-	return lifetime_is_over(&(struct lifetime_entry){ s->table, key, value }, s->swept.now, s->x->began_ns);
+	const struct lifetime_entry entry = { s->table, key, value, s->crowded };
+
+	return lifetime_is_over(&entry, s->swept.now, s->x->began_ns);
 }
 
 static bool other_direction_lives(const struct sweep *s, const void *key, const void *value)
@@ -72,12 +75,27 @@ static void on_entry(void *arg, const void *key, const void *value)
 {
 	struct sweep *s = arg;
 
-	s->swept.found++;
+	if (!s->crowded)
+		s->swept.found++;
 	if (!is_over(s, key, value) || __atomic_load_n(&s->x->stopping, __ATOMIC_RELAXED) ||
 	    other_direction_lives(s, key, value) || !delete_if_over(s, key))
 		return;
 	s->swept.deleted++;
 	__atomic_fetch_add(&s->x->e->runtime->removed[s->table], 1, __ATOMIC_RELAXED);
+}
+
+/* A table that is still crowded after the first walk gets a second one. */
+[[nodiscard]] static int walk(struct sweep *s)
+{
+	const struct growing *table = &s->x->e->lru[s->table];
+	int rc = map_each(s->fd, table->def->key_size, table->def->value_size, on_entry, s);
+
+	s->crowded = lifetime_is_crowded(s->table, s->swept.found - s->swept.deleted, s->swept.size);
+	if (rc || !s->crowded)
+		return rc;
+	rc = map_each(s->fd, table->def->key_size, table->def->value_size, on_entry, s);
+	s->swept.found = MAX(s->swept.found, s->swept.deleted);
+	return rc;
 }
 
 static int duplicate(const struct ebpf *e, unsigned t)
@@ -101,7 +119,7 @@ static uint64_t sweep_table(const struct expiry *x, unsigned t, int64_t now)
 	if (t == TABLE_FLOWS) {
 		int32_t used = __atomic_load_n(&e->runtime->flows_used, __ATOMIC_RELAXED);
 		s.swept.found = (uint64_t)MAX(used, 0);
-	} else if (map_each(fd, e->lru[t].def->key_size, e->lru[t].def->value_size, on_entry, &s)) {
+	} else if (walk(&s)) {
 		return 0; /* the next sweep tries again */
 	}
 	growth_swept(e, t, &s.swept);

@@ -24,6 +24,13 @@ bool lifetime_is_limited(unsigned table)
 	       t != TABLE_SOCKS;
 }
 
+bool lifetime_is_crowded(unsigned table, uint64_t used, uint32_t size)
+{
+	unsigned t = table % TABLE_MAX;
+
+	return (t == TABLE_UDP_FLOWS || t == TABLE_UDP_VIP_FLOWS) && used > (uint64_t)size * 3 / 4;
+}
+
 int64_t lifetime_seen(const struct lifetime_entry *x)
 {
 	switch (x->table % TABLE_MAX) {
@@ -49,6 +56,11 @@ int64_t lifetime_seen(const struct lifetime_entry *x)
 	}
 }
 
+static bool lasts_as_session(const struct abi_flow *flow, bool crowded)
+{
+	return !(flow->flags & FLOW_SINGLE) || ((flow->flags & FLOW_ANSWERED) && !crowded);
+}
+
 static int64_t idle_limit(const struct lifetime_entry *x)
 {
 	const struct abi_flow *flow = x->value;
@@ -62,7 +74,7 @@ static int64_t idle_limit(const struct lifetime_entry *x)
 		return HANDSHAKE_NS;
 	case TABLE_UDP_FLOWS:
 	case TABLE_UDP_VIP_FLOWS:
-		return (int64_t)(flow->flags & FLOW_SINGLE ? ABI_UDP_SINGLE_NS : ABI_UDP_SESSION_NS);
+		return (int64_t)(lasts_as_session(flow, x->crowded) ? ABI_UDP_SESSION_NS : ABI_UDP_SINGLE_NS);
 	case TABLE_UDP_CHOICES: /* Their node may see no answers. */
 	case TABLE_UDP_SOCKS:   /* A program may read its answer late. */
 		return (int64_t)ABI_UDP_SESSION_NS;

@@ -15,10 +15,13 @@ union lifetime_key {
 struct lifetime_entry {
 	unsigned table;
 	const void *key, *value;
+	bool crowded; /* as lifetime_is_crowded() says of its table */
 };
 
 /* Do some entries of this table end by time? */
 bool lifetime_is_limited(unsigned table);
+/* Is a table of UDP flows so full that single exchanges must make room? One that can grow does so long before. */
+bool lifetime_is_crowded(unsigned table, uint64_t used, uint32_t size);
 /* When a packet has last written the entry; 0: that is not known, as for entries of an older layout. */
 int64_t lifetime_seen(const struct lifetime_entry *x);
 /* unknown: the time that counts for an entry that has none. */

@@ -157,6 +157,51 @@ void lru_purge_datagrams(struct ebpf *e, const struct abi_addr *task)
 	purge(e, TABLE_UDP_FLOWS, task->w[3]);
 }
 
+/* ---- sockets ---- */
+
+struct renewal {
+	struct ebpf *e;
+	unsigned table;
+	const struct ebpf_cookies *cookies;
+	uint32_t seen;
+};
+
+static int by_cookie(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return (x > y) - (x < y);
+}
+
+static void on_renew(void *arg, const void *key, const void *value)
+{
+	const struct renewal *r = arg;
+	struct abi_sock_key k;
+	struct abi_sock renewed;
+
+	memcpy(&k, key, sizeof(k));
+	memcpy(&renewed, value, sizeof(renewed));
+	if (k.kind != SOCK_REVERSE || renewed.seen >= r->seen ||
+	    !bsearch(&k.cookie, r->cookies->data, r->cookies->len, sizeof(k.cookie), by_cookie))
+		return;
+	renewed.seen = r->seen;
+	(void)bpf_map_update_elem(r->e->table_fd[r->table], key, &renewed, BPF_EXIST); /* it may have been evicted */
+}
+
+void ebpf_renew_sockets(struct ebpf *e, struct ebpf_cookies *cookies, int64_t now)
+{
+	static const unsigned both[] = { TABLE_UDP_SOCKS, ABI_OVERFLOW(TABLE_UDP_SOCKS) };
+	struct renewal r = { .e = e, .cookies = cookies, .seen = (uint32_t)(now >> ABI_SEEN_SHIFT) };
+
+	if (!cookies->len)
+		return;
+	qsort(cookies->data, cookies->len, sizeof(*cookies->data), by_cookie);
+	for (size_t i = 0; i < ARRAY_SIZE(both); i++) {
+		r.table = both[i];
+		(void)each(e, both[i], on_renew, &r); /* the next call comes in time */
+	}
+}
+
 /* ---- occupancy ---- */
 
 static void on_any(void *arg, const void *, const void *)

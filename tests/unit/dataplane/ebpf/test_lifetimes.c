@@ -38,6 +38,19 @@ static void datagrams_last_as_long_as_in_conntrack(void **)
 	assert_in_range(ends_after(TABLE_UDP_SOCKS, NULL, &(struct abi_sock){ .seen = SEEN }), 180, 185);
 }
 
+static void an_answered_exchange_is_a_session_while_its_table_has_room(void **)
+{
+	const struct abi_flow answered = { .seen_ns = SEEN_NS, .flags = FLOW_SINGLE | FLOW_ANSWERED };
+	const struct abi_flow session = { .seen_ns = SEEN_NS };
+	const int64_t later = SEEN_NS + 45 * NS_PER_SEC;
+
+	assert_in_range(ends_after(TABLE_UDP_FLOWS, NULL, &answered), 180, 185);
+	assert_true(lifetime_is_over(&(struct lifetime_entry){ TABLE_UDP_FLOWS, NULL, &answered, true }, later, 0));
+	assert_false(lifetime_is_over(&(struct lifetime_entry){ TABLE_UDP_FLOWS, NULL, &session, true }, later, 0));
+	assert_false(lifetime_is_crowded(TABLE_UDP_FLOWS, 600, 1024));
+	assert_true(lifetime_is_crowded(ABI_OVERFLOW(TABLE_UDP_VIP_FLOWS), 800, 1024));
+}
+
 static void connections_do_not_end_by_time(void **)
 {
 	const struct abi_flow open = { .seen_ns = SEEN_NS, .state = FLOW_OPEN, .flags = FLOW_HALF };
@@ -85,6 +98,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(datagrams_last_as_long_as_in_conntrack),
+		cmocka_unit_test(an_answered_exchange_is_a_session_while_its_table_has_room),
 		cmocka_unit_test(connections_do_not_end_by_time),
 		cmocka_unit_test(a_client_ends_with_its_affinity),
 		cmocka_unit_test(entries_of_an_older_layout_lose_nothing),
