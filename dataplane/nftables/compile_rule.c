@@ -612,6 +612,23 @@ static void use_object(struct rule *r, uint32_t type)
 	nftnl_expr_set_str(e, NFTNL_EXPR_OBJREF_IMM_NAME, scan_name(r->p).s);
 }
 
+/* "NUMBER/second burst NUMBER packets" */
+static void limit(struct rule *r)
+{
+	char *unit;
+	struct word rate = scan_word(r->p);
+	struct nftnl_expr *e = expr(r, "limit");
+
+	nftnl_expr_set_u64(e, NFTNL_EXPR_LIMIT_RATE, strtoull(rate.s, &unit, 10));
+	if (!isdigit((unsigned char)rate.s[0]) || !streq(unit, "/second"))
+		scan_fail(r->p, "a rate");
+	nftnl_expr_set_u64(e, NFTNL_EXPR_LIMIT_UNIT, 1);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_LIMIT_TYPE, NFT_LIMIT_PKTS);
+	scan_need(r->p, "burst");
+	nftnl_expr_set_u32(e, NFTNL_EXPR_LIMIT_BURST, scan_number(r->p));
+	scan_need(r->p, "packets");
+}
+
 static void decide(struct rule *r, const struct verdict *v)
 {
 	struct nftnl_expr *e = expr(r, "immediate");
@@ -659,6 +676,8 @@ static void statement(struct rule *r)
 		comment(r);
 	else if (scan_take(p, "ct timeout set"))
 		use_object(r, NFT_OBJECT_CT_TIMEOUT);
+	else if (scan_take(p, "limit rate"))
+		limit(r);
 	else if (scan_take(p, "ip dscp set"))
 		assign_dscp(r, false);
 	else if (scan_take(p, "ip6 dscp set"))

@@ -112,7 +112,7 @@ bool scan_verdict(struct parser *p, struct verdict *out)
 		int code;
 	} all[] = {
 		{ "accept", NF_ACCEPT }, { "drop", NF_DROP },  { "return", NFT_RETURN },
-		{ "goto", NFT_GOTO },    { "jump", NFT_JUMP },
+		{ "goto", NFT_GOTO },    { "jump", NFT_JUMP }, { "continue", NFT_CONTINUE },
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
 		if (!scan_take(p, all[i].word))

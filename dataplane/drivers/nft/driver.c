@@ -10,6 +10,7 @@
 #include "dataplane/drivers/nft/fast.h"
 #include "dataplane/drivers/nft/room.h"
 #include "dataplane/drivers/nft/steer.h"
+#include "dataplane/drivers/nft/timeouts.h"
 #include "dataplane/netlink/marked.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/node/mtu.h"
@@ -22,6 +23,7 @@ struct nft_driver {
 	struct steer *steer6;  /* for IPv6; NULL until a network has that */
 	struct nft_found fast; /* the counters of fast.h, as of the last stats */
 	struct room room;
+	uint32_t conntrack_max; /* as in rules_in; it stays, because another value would rewrite all rules */
 };
 
 static struct nft_driver *state_of(const struct node *node)
@@ -96,13 +98,24 @@ static int attach_vxlan(struct node *node, struct mesh_err *err)
 	return set_six(node, err);
 }
 
+/* The rules' timeout takes the time of streams from the sysctl, so that is raised first. */
+static void prepare_timeouts(struct nft_driver *s)
+{
+	timeouts_raise();
+	if (timeouts_get().single_s < RULES_SESSION_S && steer_sets_timeouts(s->steer))
+		s->conntrack_max = (uint32_t)ct_count_max();
+}
+
 static int nft_drv_open(struct node *node, struct mesh_err *err)
 {
 	node->driver_state = XNEW(struct nft_driver);
 	int rc = steer_open(node->wire.k, node->mark, false, &state_of(node)->steer, err);
 	if (!rc)
 		rc = steer_probe(state_of(node)->steer, node->wire.vxlan_name, &node->self, err);
-	return rc ? rc : attach_vxlan(node, err);
+	if (rc)
+		return rc;
+	prepare_timeouts(state_of(node));
+	return attach_vxlan(node, err);
 }
 
 static void nft_drv_close(struct node *node)
@@ -220,7 +233,8 @@ static int commit(struct node *node, struct mesh_err *err)
 		               .have = &node->have,
 		               .busy = state_of(node)->room.busy,
 		               .refused = state_of(node)->room.conntrack.tasks,
-		               .flows_max = node_flows_max(node) };
+		               .flows_max = node_flows_max(node),
+		               .conntrack_max = state_of(node)->conntrack_max };
 
 	way_out_tasks(node, &in.leaving);
 	gone_list(&node->gone, &in.gone);
@@ -251,6 +265,7 @@ static void poll_kernel(struct node *node)
 		tables.in_force[1] = s->steer6 ? steer_in_force(s->steer6) : NULL;
 	}
 	loosen_filter(node);
+	timeouts_raise();
 	node->dirty |= room_check(&s->room, node, &tables, clock_mono_ns());
 }
 

@@ -21,7 +21,8 @@
  *          "standing" holds a hash of each chain's text, and one of the part that never changes.
  * Flows:   connections to tasks of this node are in conntrack. Those passed on to other nodes are in maps that the
  *          rules fill ("flows", "syns", "ended", "datagrams", "reserve"), and keep their task while it is in "live";
- *          UDP only while it is in "serving", because a client port that is used again looks like the old flow. Where a service
+ *          UDP only while it is in "serving", because a client port that is used again looks like the old flow. UDP flows with one
+ *          answer are also in "answered", and with more in "sessions", while these have room. Where a service
  *          has affinity, "affine" has each client's task, for both kinds. The new holder of an address of the cluster
  *          has no entries for its connections: the nodes search for their tasks with the chains "n_".
  * Marks:   packets whose task is chosen: 0x6d and 24 bits of the task's address, until they are translated. Connections
@@ -64,7 +65,9 @@ struct rules_in {
 	struct ip_addrs refused;  /* borrowed; the same of those that get no new connections */
 	bool had_proxied;         /* The proxy may still have connections of tasks. */
 	uint32_t flows_max;       /* size of each map of flows passed on; 0: RULES_FLOWS_MAX */
+	uint32_t conntrack_max;   /* 0: the kernel takes no timeouts from rules */
 };
+#define RULES_SESSION_S 180 /* An idle UDP session lasts so long. */
 #define RULES_FLOWS_MAX 65536
 /* On IPv6 packets that answer a client of another node, until they are routed: they leave by the tunnel device. */
 #define RULES_MARK_BACK 0x6e000000u
@@ -127,6 +130,8 @@ extern const char *const rules_counting[RULES_COUNTING_MAX]; /* their names */
 /* ---- transactions ---- */
 /* Replaces everything: counters and stored flows are lost. */
 void rules_load_text(const struct rules_in *in, const struct rules *r, struct buf *out);
+/* Makes a table with what conntrack_max needs of the kernel, and deletes it. */
+void rules_try_timeouts_text(const char *mark, struct buf *out);
 /* Replaces everything but the counters and stored flows of an earlier run, whose tables are in found. */
 void rules_adopt_text(const struct rules_in *in, const struct rules *r, const struct nft_found *found, struct buf *out);
 /*

@@ -70,6 +70,8 @@ static const struct {
 	{ "map syns", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
 	{ "map ended", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
 	{ "map datagrams", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
+	{ "map answered", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
+	{ "map sessions", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
 	{ "map admitted", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
 	{ "map reserve", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", RESERVE },
 	{ "set busy", "type mark" },
@@ -119,7 +121,8 @@ const char *rules_fixed_counter(size_t i, const char **text)
 
 /*
  * Placeholders: @V the tunnel device, @M the prefix of all our devices, @S this node's address (of IPv6: what stands for it), @P the tunnel's port,
- * @K the key of a flow, @Q that of the flow an ICMP error is about, @F DP_FORWARD_MARK; @L accepts, with that mark for the tables
+ * @K the key of a flow, @A that of an answer's flow, @T gives a new flow a session's time in conntrack,
+ * @Q that of the flow an ICMP error is about, @F DP_FORWARD_MARK; @L accepts, with that mark for the tables
  * of others; @D(id) counts a drop and drops, @E(id) counts an event; @B RULES_MARK_BACK. Rules that begin with @4 or @6 are for table
  * ip or ip6 alone. A line @*4 or @*6 stands for the rules that copy the DSCP of an inner packet of that version.
  *
@@ -129,6 +132,14 @@ const char *rules_fixed_counter(size_t i, const char **text)
 static const char base[] =
 	"chain tunnelled_answer {\n"
 	" fib daddr type != local notrack\n"
+	" ip protocol udp goto note_answer\n"
+	"}\n"
+	/* An answer counts as use of its flow. A flow that finds these maps full keeps its time in "datagrams". */
+	"chain note_answer {\n"
+	" meta mark set @A map @sessions update @sessions { @A timeout 3m : meta mark } meta mark set 0x0 return\n"
+	" meta mark set @A map @answered update @sessions { @A timeout 3m : meta mark } meta mark set 0x0 return\n"
+	" meta mark set @A map @datagrams update @answered { @A timeout 3m : meta mark }\n"
+	" meta mark & 0xff000000 == 0x6d000000 meta mark set 0x0\n"
 	"}\n"
 	"chain from_tunnel {\n"
 	" ether daddr " RULES_ANSWER_MAC " goto tunnelled_answer\n"
@@ -248,6 +259,7 @@ static const char base[] =
 	" @nh,224,8 != 0x45 return\n"
 	" meta mark set @Q map @reserve goto send_error\n"
 	" @nh,296,8 17 meta mark set @Q map @datagrams goto send_error\n"
+	" @nh,296,8 17 meta mark set @Q map @sessions goto send_error\n"
 	" @nh,296,8 132 meta mark set @Q map @datagrams goto send_error\n"
 	" @nh,296,8 != 6 return\n"
 	" meta mark set @Q map @flows goto send_error\n"
@@ -313,6 +325,8 @@ static const char base[] =
 	"}\n"
 	"chain forget_datagram {\n"
 	" delete @datagrams { @K : meta mark }\n"
+	" delete @answered { @K : meta mark }\n"
+	" delete @sessions { @K : meta mark }\n"
 	" delete @reserve { @K : meta mark }\n"
 	"}\n"
 	/* An association is stored like a flow of datagrams, whose entry its heartbeats renew. It stays with a draining task. */
@@ -326,6 +340,8 @@ static const char base[] =
 	" meta l4proto sctp goto recall_association\n"
 	" meta mark set @K map @datagrams meta mark vmap @serving\n"
 	" meta mark set @K map @reserve meta mark vmap @serving\n"
+	" meta mark set @K map @sessions update @sessions { @K timeout 3m : meta mark } meta mark vmap @serving\n"
+	" meta mark set @K map @answered update @answered { @K timeout 3m : meta mark } meta mark vmap @serving\n"
 	" goto forget_datagram\n"
 	"}\n"
 	"chain recall {\n"
@@ -520,6 +536,7 @@ static const char base[] =
 	" type nat hook postrouting priority srcnat; policy accept;\n"
 	" meta iif 0 udp dport @P return\n"
 	" ip daddr @busy_addrs jump refuse_busy\n"
+	" ip protocol udp ct status dnat @T\n"
 	" ct status dnat ct original ip daddr @overlay ip daddr @vip_conns @E(vip)\n"
 	" ct status dnat ct original ip daddr != @overlay ip daddr @pub_conns @E(flow_new)\n"
 	" ct mark != 0 snat to ct mark map @masq_as\n"
@@ -571,6 +588,36 @@ static const char base[] =
 	" ct mark != 0 ct direction reply dup to ct mark map @ways_back device \"@V\" drop\n"
 	"}\n";
 
+/*
+ * Conntrack gives a flow that is under two seconds old the time of an unanswered one, and a rule can change that only at its
+ * first packet. The rate keeps such flows to a quarter of conntrack, and to half of it after a burst.
+ */
+static void put_session_time(struct buf *out, uint32_t conntrack_max)
+{
+	uint32_t quarter = conntrack_max / 4;
+
+	if (quarter < RULES_SESSION_S) {
+		buf_puts(out, "continue");
+		return;
+	}
+	buf_printf(out, "limit rate %u/second burst %u packets ct timeout set \"session\"", quarter / RULES_SESSION_S,
+	           quarter);
+}
+
+static void put_session_object(struct buf *out)
+{
+	buf_printf(out, "ct timeout session { protocol udp; policy = { unreplied : %d }; }\n", RULES_SESSION_S);
+}
+
+void rules_try_timeouts_text(const char *mark, struct buf *out)
+{
+	buf_printf(out, "table ip %s_try {\n", mark);
+	put_session_object(out);
+	buf_puts(out, "chain try {\n ");
+	put_session_time(out, RULES_FLOWS_MAX);
+	buf_printf(out, "\n}\n}\ndelete table ip %s_try\n", mark);
+}
+
 static void put_word(struct buf *out, const struct rules_in *in, char word)
 {
 	struct ip_addr self = in->six ? rules_node_alias(&in->self, true) : *rules_own(in);
@@ -584,6 +631,10 @@ static void put_word(struct buf *out, const struct rules_in *in, char word)
 		buf_printf(out, "0x%08x", RULES_MARK_BACK);
 	else if (word == 'K')
 		buf_puts(out, RULES_FLOW);
+	else if (word == 'A')
+		buf_puts(out, RULES_FLOW_ANSWERED);
+	else if (word == 'T')
+		put_session_time(out, in->conntrack_max);
 	else if (word == 'Q')
 		buf_puts(out, RULES_FLOW_QUOTED);
 	else if (word == 'F')
@@ -631,7 +682,7 @@ static void put_base(struct buf *out, const struct rules_in *in)
 	CLEAN_FREE char *text = base_of(in->six);
 	for (const char *p = text; *p; p++) {
 		char word = *p == '@' ? p[1] : '\0';
-		if (word && strchr("VMSPKQFLB", word)) {
+		if (word && strchr("VMSPKATQFLB", word)) {
 			put_word(out, in, word);
 			p++;
 		} else if (word && strchr("DE", word)) {
@@ -667,6 +718,8 @@ void rules_base_text(const struct rules_in *in, struct buf *out)
 	put_sets(&text, in);
 	for (size_t i = 0; i < ARRAY_SIZE(fixed) - !in->six; i++)
 		buf_printf(&text, "counter %s { }\n", fixed[i][0]);
+	if (in->conntrack_max)
+		put_session_object(&text);
 	put_base(&text, in);
 	buf_printf(out, "table %s {\n", rules_table(in->mark, in->six).s);
 	if (in->six)

@@ -35,6 +35,7 @@ static inline const struct ip_addr *rules_own(const struct rules_in *in)
  * have the same type.
  */
 #define RULES_FLOW "@nh,96,32 . @nh,160,16 . @nh,128,32 . @nh,176,16"
+#define RULES_FLOW_ANSWERED "@nh,128,32 . @nh,176,16 . @nh,96,32 . @nh,160,16" /* the same key, of an answer */
 #define RULES_FLOW_QUOTED "@nh,352,32 . @nh,400,16 . @nh,320,32 . @nh,384,16"
 /* Only an INIT has the verification tag 0 (RFC 9260, 8.5.1). */
 #define RULES_SCTP_INIT "@nh,192,32 0"

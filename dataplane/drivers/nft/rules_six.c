@@ -86,6 +86,7 @@ static const struct {
 	const char *four, *six;
 } words[] = {
 	{ RULES_FLOW_QUOTED, "@nh,608,32 . @nh,720,16 . @nh,672,32 . @nh,704,16" },
+	{ RULES_FLOW_ANSWERED, "@nh,224,32 . @nh,336,16 . @nh,288,32 . @nh,320,16" },
 	{ RULES_FLOW, "@nh,96,32 . @nh,320,16 . @nh,160,32 . @nh,336,16" },
 	{ "typeof ip saddr . meta mark", "typeof @nh,96,32 . @nh,160,32 . meta mark" },
 	{ "{ ip saddr . 0x", "{ @nh,96,32 . @nh,160,32 . 0x" },

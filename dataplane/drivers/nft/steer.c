@@ -6,8 +6,8 @@
 
 #include "base/os/log.h"
 #include "dataplane/drivers/nft/rules_int.h"
+#include "dataplane/drivers/nft/timeouts.h"
 #include "dataplane/netlink/marked.h"
-#include "dataplane/netlink/netns.h"
 #include "dataplane/netlink/reserve.h"
 #include "dataplane/nftables/compare.h"
 #include "dataplane/nftables/compile.h"
@@ -77,6 +77,14 @@ int steer_probe(struct steer *l, const char *vxlan, const struct ip_addr *self, 
 	int rc = run(l, buf_str(&text), err);
 	buf_fini(&text);
 	return rc;
+}
+
+bool steer_sets_timeouts(struct steer *l)
+{
+	CLEAN_BUF struct buf text = { 0 };
+
+	rules_try_timeouts_text(l->mark, &text);
+	return run(l, buf_str(&text), NULL) == 0;
 }
 
 const struct rules *steer_in_force(const struct steer *l)
@@ -313,16 +321,6 @@ static int load(struct steer *l, const struct rules_in *in, struct rules *want, 
 	return load_all(l, in, want, err);
 }
 
-/* The kernel's timeout for UDP flows, or for those that are streams. */
-static uint32_t life_s(bool stream)
-{
-	char text[16];
-	int rc = sysctl_get(stream ? "net/netfilter/nf_conntrack_udp_timeout_stream"
-	                           : "net/netfilter/nf_conntrack_udp_timeout",
-	                    text, sizeof(text));
-	return rc ? 0 : (uint32_t)strtoul(text, NULL, 10);
-}
-
 #define ANSWER_S 5 /* for so long a task can still answer a flow that has left it */
 
 /*
@@ -337,11 +335,11 @@ static void move_datagrams(struct steer *l, const struct rules *want)
 		any |= !map_has(&want->takes, e->key);
 	if (!any)
 		return;
-	uint32_t life[] = { life_s(false), life_s(true) };
+	const struct timeouts udp = timeouts_get();
 	int rc = ct_translated(l->nfnl, l->six, &flows);
 	for (size_t i = 0; i < flows.len; i++) {
 		const struct ct_flow *f = &flows.data[i];
-		uint32_t quiet = life[f->stream] > f->left_s ? life[f->stream] - f->left_s : 0;
+		uint32_t quiet = timeouts_quiet_s(&udp, f);
 		if (!rules_moves(&l->now, want, f, quiet))
 			continue;
 		int failed = ct_forget(l->nfnl, f);

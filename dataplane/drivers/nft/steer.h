@@ -21,6 +21,9 @@ void steer_close(struct steer *l);
 /* Can this kernel run the driver? Creates tables of the same kind and deletes them, in one transaction. 0: it can. */
 [[nodiscard]] int steer_probe(struct steer *l, const char *vxlan, const struct ip_addr *self, struct mesh_err *err);
 
+/* Can rules set the time of a flow in conntrack? That needs CONFIG_NF_CONNTRACK_TIMEOUT and CONFIG_NFT_LIMIT. */
+bool steer_sets_timeouts(struct steer *l);
+
 [[nodiscard]] int steer_commit(struct steer *l, const struct rules_in *in, int vxlan_ifindex, struct mesh_err *err);
 /* Puts the changes of b into force; all of b after a commit that loaded everything. */
 [[nodiscard]] int steer_ban(struct steer *l, const struct bans *b, struct mesh_err *err);

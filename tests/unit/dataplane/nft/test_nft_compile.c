@@ -113,7 +113,8 @@ static void node_init(struct node *n, bool six, unsigned services, unsigned netw
 		                   .self = ip_of("192.0.2.1"),
 		                   .have = &n->have,
 		                   .ifaces = &n->iface,
-		                   .n_ifaces = 1 };
+		                   .n_ifaces = 1,
+		                   .conntrack_max = 262144 };
 	rules_build(&n->in, &n->rules);
 }
 

@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""How long the nft driver keeps flows, and what becomes of UDP flows when their task stops. Long pauses are read from the
+entries' times; tests/bpf/programs/idle.h has those of the eBPF driver.
+
+    client ── router ── n1, n2 ── tasks
+"""
+import json
+
+import pytest
+from machines import Machine, Network
+
+NODE, NODE6, NODE2, PORT = "192.0.2.11", "2001:db8:1::11", "192.0.2.12", 8080
+
+
+def tracked_for(node: Machine, *words: str) -> int:
+    """Returns the seconds that are left to the entry of conntrack that has these words."""
+    entries = [line.split() for line in node.run("cat", "/proc/net/nf_conntrack").stdout.splitlines()]
+    return min(int(entry[4]) for entry in entries if set(words) <= set(entry))
+
+
+def stored_for(node: Machine, family: str, name: str, port: int) -> int:
+    """Returns the same of a client's port in a map of the driver, or 0."""
+    listed = json.loads(node.run("nft", "-j", "list", "map", family, "mesh_lb", name).stdout)["nftables"][1]["map"]
+    return max((key["elem"]["expires"] for key, _ in listed.get("elem", []) if port in key["elem"]["val"]["concat"]), default=0)
+
+
+@pytest.fixture
+def lan(network: Network) -> list[Machine]:
+    return network.lan(six=True)
+
+
+def test_nft_keeps_an_answered_flow_as_a_session(network: Network, lan: list[Machine]) -> None:
+    n1, n2, _, client = lan
+    cluster = network.cluster({n1: NODE, n2: NODE2}, "nft")
+    cluster.overlay("net")
+    hub = cluster.service("hub", n2, "--network", "net", "-p", f"{PORT}:8000/udp")
+    app = cluster.service("app", n1, "--network", "net")
+    for family, address, port in ("ip", NODE, 20001), ("ip6", NODE6, 20002):
+        client.wait_answer(address, PORT, udp=True)
+        client.ask(address, PORT, udp=True, source_port=port)
+        assert stored_for(n1, family, "answered", port) > 120 and tracked_for(hub.node, "udp", f"sport={port}") > 120
+        assert not stored_for(n1, family, "sessions", port)
+        client.ask(address, PORT, udp=True, source_port=port)
+        assert stored_for(n1, family, "sessions", port) > 120
+
+    vip = cluster.vip("hub", "net")
+    app.wait_answer(vip, 8000, udp=True)
+    app.ask(vip, 8000, udp=True, source_port=20003)
+    assert tracked_for(n1, "udp", "sport=20003") > 120
