@@ -66,6 +66,17 @@ static void targets(struct rules *r, const struct rules_in *in, const struct ebp
 	}
 }
 
+struct port_text {
+	char s[8];
+};
+
+static struct port_text port_text(uint16_t port)
+{
+	struct port_text t;
+	snprintf(t.s, sizeof(t.s), "%u", port);
+	return t;
+}
+
 /* What is known of a port's services. */
 struct port_build {
 	const struct ebpf_port *p;
@@ -94,6 +105,8 @@ static bool port_service(struct rules *r, const struct rules_in *in, struct port
 	if (!map_has(&r->chains, name))
 		rules_published(r, in, svc);
 	targets(r, in, b->p, svc, target);
+	if (b->p->proto == IPPROTO_UDP && rules_serves_only_here(in, svc))
+		free(map_put(&r->only_here, port_text(b->p->published).s, xstrdup("")));
 	b->services++;
 	b->remote |= has_remote(svc);
 	b->direct += svc->svc.direct_return;
@@ -556,10 +569,21 @@ bool rules_moves(const struct rules *a, const struct rules *b, const struct ct_f
 	return (f->answered && quiet_s >= RESTS_S) || rules_is_vip(b, &f->dst);
 }
 
+bool rules_comes_home(const struct rules *a, const struct rules *b, const struct ct_flow *f)
+{
+	const struct port_text port = port_text(f->dport);
+
+	if (!map_has(&b->only_here, port.s) || map_has(&a->only_here, port.s))
+		return false;
+	if (f->translated)
+		return ip_addr_is_loopback(&f->dst) && !map_has(&b->takes, IP(&f->answers));
+	return !ip_addr_is_loopback(&f->dst) && memcmp(&f->src, &f->dst, sizeof(f->src)) == 0;
+}
+
 void rules_fini(struct rules *r)
 {
-	struct map *maps[] = { &r->elems, &r->chains,       &r->counters,      &r->routes,
-		               &r->takes, &r->stale_chains, &r->stale_counters };
+	struct map *maps[] = { &r->elems, &r->chains,    &r->counters,     &r->routes,
+		               &r->takes, &r->only_here, &r->stale_chains, &r->stale_counters };
 	for (size_t i = 0; i < ARRAY_SIZE(maps); i++) {
 		MAP_FOREACH(maps[i], e)
 			free(e->value);

@@ -80,11 +80,12 @@ struct rules_route {
 	uint8_t mac[6]; /* of dst, the destination of the inner frame */
 };
 struct rules {
-	struct map elems;    /* "set\nkey" -> data text, "" in a set */
-	struct map chains;   /* name -> rules, one a line */
-	struct map counters; /* names */
-	struct map routes;   /* destination -> struct rules_route */
-	struct map takes;    /* addresses that connections to a service are translated to: of serving tasks */
+	struct map elems;     /* "set\nkey" -> data text, "" in a set */
+	struct map chains;    /* name -> rules, one a line */
+	struct map counters;  /* names */
+	struct map routes;    /* destination -> struct rules_route */
+	struct map takes;     /* addresses that connections to a service are translated to: of serving tasks */
+	struct map only_here; /* published UDP ports of services whose serving tasks are all on this node */
 	struct map stale_chains, stale_counters; /* still in the kernel, but unused: the next change removes them */
 	bool six;
 };
@@ -162,6 +163,11 @@ void rules_bans_text(const char *table, bool six, const struct bans *b, bool all
  * port only if it was answered and is idle. quiet_s: seconds since its last packet.
  */
 bool rules_moves(const struct rules *a, const struct rules *b, const struct ct_flow *f, uint32_t quiet_s);
+/*
+ * Is UDP flow f to be deleted after the change from a to b, because it comes from this host and has no task left on
+ * another node? Conntrack leads it through lo, where it cannot be translated to a task here.
+ */
+bool rules_comes_home(const struct rules *a, const struct rules *b, const struct ct_flow *f);
 /* To be called once that is in force: marks what only a has as stale in b. */
 void rules_changed(const struct rules *a, struct rules *b);
 

@@ -97,6 +97,8 @@ void rules_vip(struct rules *r, const struct rules_in *in, const struct item *vi
 void rules_asleep(struct rules *r, const struct rules_in *in); /* what leads packets to in->hold */
 void rules_former(struct rules *r, const struct rules_in *in, const struct item *former);
 void rules_published(struct rules *r, const struct rules_in *in, const struct item *svc);
+/* Do tasks here get the new flows of this host, and none elsewhere? */
+bool rules_serves_only_here(const struct rules_in *in, const struct item *svc);
 /*
  * After rules_published(): the chain that passes packets of unknown connections to an address of the cluster on to
  * another node. Returns name; NULL: there is no other node to try.

@@ -45,6 +45,13 @@ static uint16_t next_ejecting(const struct choice *c, uint16_t port, struct choi
 /* Writes the rules that send a new flow to one of c, which is not empty. arg: of the caller. */
 typedef void (*choose_fn)(struct buf *b, const struct item *svc, const struct choice *c, const void *arg);
 
+/* Appends rules, each of which also needs this match. */
+static void put_with_match(struct buf *b, const char *match, const char *rules)
+{
+	for (const char *line = rules; *line; line += strcspn(line, "\n") + 1)
+		buf_printf(b, "%s %.*s\n", match, (int)strcspn(line, "\n"), line);
+}
+
 /* Writes them once for each port at which some of c are ejected, without those, and then for all other ports. */
 static void choose_by_port(struct buf *b, const struct item *svc, const struct choice *c, choose_fn choose,
                            const void *arg)
@@ -52,9 +59,9 @@ static void choose_by_port(struct buf *b, const struct item *svc, const struct c
 	CLEAN_VEC struct choice left = { 0 };
 	for (uint16_t port = 0; (port = next_ejecting(c, port, &left));) {
 		CLEAN_BUF struct buf rules = { 0 };
+		CLEAN_FREE char *match = xasprintf("tcp dport %u", port);
 		choose(&rules, svc, &left, arg);
-		for (const char *line = buf_str(&rules); *line; line += strcspn(line, "\n") + 1)
-			buf_printf(b, "tcp dport %u %.*s\n", port, (int)strcspn(line, "\n"), line);
+		put_with_match(b, match, buf_str(&rules));
 	}
 	choose(b, svc, c, arg);
 }
@@ -445,6 +452,26 @@ static void suspected_rule(struct buf *body, const struct rules_in *in, const st
 	vec_fini(&c);
 }
 
+static void elsewhere(const struct choice *c, struct choice *out)
+{
+	for (size_t i = 0; i < c->len; i++)
+		if (!c->data[i]->local)
+			vec_push(out, c->data[i]);
+}
+
+/* A flow of this host that comes through lo began with a task elsewhere, and conntrack translates only a first packet. */
+static void host_flow_rules(struct buf *body, const struct item *svc, const struct choice *c, uint64_t group)
+{
+	CLEAN_VEC struct choice remote = { 0 };
+	CLEAN_BUF struct buf rules = { 0 };
+
+	elsewhere(c, &remote);
+	if (!remote.len || remote.len == c->len)
+		return;
+	choose_at_port(&rules, svc, &remote, &group);
+	put_with_match(body, "ip protocol udp iifname \"lo\"", buf_str(&rules));
+}
+
 /* A group is empty only while its service sleeps. */
 static void new_flow_rules(struct rules *r, const struct rules_in *in, const struct item *svc, uint64_t group,
                            struct buf *body)
@@ -452,6 +479,7 @@ static void new_flow_rules(struct rules *r, const struct rules_in *in, const str
 	struct choice c = { 0 };
 	of_group(in, svc, group, &c);
 	if (c.len) {
+		host_flow_rules(body, svc, &c, group);
 		choose_by_port(body, svc, &c, choose_at_port, &group);
 	} else {
 		wake(in, svc->svc.wake || svc->svc.refuses || group, body);
@@ -479,6 +507,19 @@ static uint64_t loopback_group(const struct rules_in *in, const struct item *svc
 	static const struct ip_addr four = { { [10] = 0xff, 0xff, 127, 0, 0, 1 } }, six = { { [15] = 1 } };
 	const struct ebpf_split_range *x = plan_range_of(svc, in->six ? &six : &four);
 	return x ? x->group : 0;
+}
+
+bool rules_serves_only_here(const struct rules_in *in, const struct item *svc)
+{
+	CLEAN_VEC struct choice all = { 0 };
+	CLEAN_VEC struct choice remote = { 0 };
+
+	of_group(in, svc, loopback_group(in, svc), &all);
+	elsewhere(&all, &remote);
+	VEC_EACH(&svc->backends, const struct ebpf_backend, b)
+		if (!b->local && b->suspected)
+			return false;
+	return all.len && !remote.len;
 }
 
 /* A rule for each split range. Ended ones need none, because this driver stores all flows. */

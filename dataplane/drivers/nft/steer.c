@@ -375,6 +375,23 @@ static void forget_unserved(struct steer *l, const struct rules *want)
 	vec_fini(&flows);
 }
 
+/* The next datagram of each flow that this deletes goes to a task here. */
+static void bring_home(struct steer *l, const struct rules *want)
+{
+	CLEAN_VEC struct ct_flows flows = { 0 };
+	bool any = false;
+
+	MAP_FOREACH(&want->only_here, e)
+		any |= !map_has(&l->now.only_here, e->key);
+	int rc = any ? ct_datagrams(l->nfnl, l->six, &flows) : 0;
+	VEC_EACH(&flows, const struct ct_flow, f)
+		if (!rc && rules_comes_home(&l->now, want, f))
+			rc = ct_forget(l->nfnl, f);
+	if (rc)
+		log_warn("this host's streams of datagrams do not reach a task that has moved here error=%s",
+		         mesh_code_text(rc));
+}
+
 int steer_commit(struct steer *l, const struct rules_in *in, int vxlan_ifindex, struct mesh_err *err)
 {
 	struct rules want = { 0 };
@@ -389,6 +406,7 @@ int steer_commit(struct steer *l, const struct rules_in *in, int vxlan_ifindex, 
 		del_routes(l, &want, vxlan_ifindex);
 		move_datagrams(l, &want);
 		forget_unserved(l, &want);
+		bring_home(l, &want);
 	}
 	l->stands = !rc;
 	rules_fini(rc ? &want : &l->now);

@@ -4,10 +4,13 @@ entries' times; tests/bpf/programs/idle.h has those of the eBPF driver.
 
     client ── router ── n1, n2 ── tasks
 """
+import contextlib
 import json
+import socket
 
 import pytest
-from machines import Machine, Network
+from machines import Answer, Machine, Network
+from meshlab import wait_for
 
 NODE, NODE6, NODE2, PORT = "192.0.2.11", "2001:db8:1::11", "192.0.2.12", 8080
 
@@ -47,3 +50,24 @@ def test_nft_keeps_an_answered_flow_as_a_session(network: Network, lan: list[Mac
     app.wait_answer(vip, 8000, udp=True)
     app.ask(vip, 8000, udp=True, source_port=20003)
     assert tracked_for(n1, "udp", "sport=20003") > 120
+
+
+def host_of(s: socket.socket) -> str:
+    """Asks the demo server by a connected UDP socket."""
+    s.send(b"hello")
+    return Answer.parse(s.recv(4096)).host
+
+
+def test_nft_leads_the_nodes_own_senders_to_a_task_that_moves_there(network: Network, lan: list[Machine]) -> None:
+    n1, n2, _, _ = lan
+    cluster = network.cluster({n1: NODE, n2: NODE2}, "nft")
+    cluster.service("old", n2, "-p", f"{PORT}:8000/udp")
+    with contextlib.ExitStack() as stack:
+        senders = []
+        for address in "127.0.0.1", "::1", NODE, NODE6:
+            n1.wait_answer(address, PORT, udp=True)
+            senders.append(stack.enter_context(n1.connected(address, PORT, udp=True, seconds=1)))
+            assert host_of(senders[-1]) == "old"
+        n1.meshctl("service", "update", "-d", "--hostname", "new", "--constraint-rm", "node.hostname==n2", "--constraint-add", "node.hostname==n1", "old")
+        for s in senders:
+            wait_for(lambda: host_of(s) == "new", 20, f"the sender to {s.getpeername()} to reach the new task")
