@@ -9,6 +9,8 @@
 
 #define SINGLE "net/netfilter/nf_conntrack_udp_timeout"
 #define STREAM "net/netfilter/nf_conntrack_udp_timeout_stream"
+#define HALF_CLOSED "net/netfilter/nf_conntrack_tcp_timeout_close_wait"
+#define HALF_CLOSED_S 3600 /* The kernel's default is a minute, and kube-proxy sets this too. */
 
 static uint32_t seconds_at(const char *path)
 {
@@ -37,6 +39,7 @@ static void raise_to(const char *path, uint32_t seconds)
 void timeouts_raise(void)
 {
 	raise_to(STREAM, RULES_SESSION_S);
+	raise_to(HALF_CLOSED, HALF_CLOSED_S);
 }
 
 uint32_t timeouts_quiet_s(const struct timeouts *t, const struct ct_flow *f)

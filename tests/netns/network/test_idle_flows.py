@@ -71,3 +71,16 @@ def test_nft_leads_the_nodes_own_senders_to_a_task_that_moves_there(network: Net
         n1.meshctl("service", "update", "-d", "--hostname", "new", "--constraint-rm", "node.hostname==n2", "--constraint-add", "node.hostname==n1", "old")
         for s in senders:
             wait_for(lambda: host_of(s) == "new", 20, f"the sender to {s.getpeername()} to reach the new task")
+
+
+def test_nft_keeps_a_half_closed_connection(network: Network) -> None:
+    n1, _, client = network.lan(nodes=1)
+    cluster = network.cluster({n1: NODE}, "nft")
+    web = cluster.service("web", n1, "-p", f"{PORT}:8000", "-p", "9000:9000")
+    client.wait_answer(NODE, PORT)
+    with web.socket() as listener:
+        listener.bind(("", 9000))
+        listener.listen()
+        with client.connected(NODE, 9000, source_port=20001) as s:
+            s.shutdown(socket.SHUT_WR)
+            assert wait_for(lambda: tracked_for(n1, "CLOSE_WAIT", "sport=20001"), 10, "the half-close") > 3000
