@@ -343,6 +343,7 @@ static_assert(sizeof(struct abi_endpoint) == 44, "endpoint");
 /* "backends": mmapable segments, element 0 unused. An element is used again only when no table refers to it. */
 enum abi_backend_state { BACKEND_FREE, BACKEND_STARTING, BACKEND_SERVING, BACKEND_DRAINING, BACKEND_GONE };
 #define BACKEND_SUSPECTED 2 /* in abi_backend.spare: only because its node has just fallen silent */
+#define BACKEND_STOPS 3     /* in abi_backend.spare: it drains, and keeps its UDP sessions */
 struct abi_backend {
 	struct abi_addr ip, node; /* node: all zero for tasks of this node */
 	__u32 vni;
@@ -579,6 +580,12 @@ struct abi_flow {
 };
 static_assert(sizeof(struct abi_flow) == 64, "the kernel's 48 bytes and the key before it: two whole cache lines");
 
+/* Does this flow of "udp_flows" stay with a task that stops? */
+static inline int abi_is_session(const struct abi_flow *f)
+{
+	return (f->flags & (FLOW_SINGLE | FLOW_ANSWERED)) == FLOW_ANSWERED;
+}
+
 /*
  * "choices": LRU_HASH, at the ingress node: backends of flows that began while their service's backends changed, or
  * that affinity sent elsewhere than the table. "syn_choices": the same while the client has sent only its SYN.
@@ -596,7 +603,10 @@ struct abi_choice {
 	__u32 seen; /* its SYN, or its last datagram */
 };
 
-/* "udp_seen": ARRAY of one, at the ingress node: by a flow's hash, the time of its last datagram in units of 2^30 ns. */
+/*
+ * "udp_seen": ARRAY of one, at the ingress node: by a flow's hash, the time of its last datagram in units of 2^30 ns. The lowest
+ * bit is no part of the time: it is set if the flow had an earlier datagram, as a session has.
+ */
 #define ABI_UDP_SEEN 131072
 struct abi_udp_seen {
 	__u16 at[ABI_UDP_SEEN];
@@ -774,7 +784,7 @@ static_assert(sizeof(struct abi_sock_key) == 32, "sock key");
 struct abi_sock {
 	struct abi_addr addr;
 	__u32 backend, uid;
-	__u32 seen; /* ABI_SEEN_ALWAYS: the socket is connected, so no hook sees what it sends */
+	__u32 seen; /* ABI_SEEN_ALWAYS: the socket is connected, so no hook sees what it sends. SOCK_REVERSE, 0: no answer yet */
 };
 
 /*

@@ -26,6 +26,7 @@
  */
 #define UDP_OLD_NS (60ULL * 1000000000)
 #define UDP_SWITCH_NS (3ULL * 1000000000)
+#define UDP_SEEN_SESSION ((ABI_UDP_SESSION_NS + ABI_UDP_EXCHANGE_NS) >> ABI_SEEN_SHIFT)
 
 static __always_inline __u32 flow_hash(const struct packet *p, __u32 flags)
 {
@@ -195,12 +196,17 @@ static __always_inline struct abi_choice_key choice_key(const struct packet *p)
 }
 
 /*
- * Does b keep its old flows? UDP only while it serves: draining does not wait for datagrams, and a later one from the
- * same client port may be another socket's.
+ * Does b keep all its old flows? UDP only while it serves: a later datagram from the same client port may be another
+ * socket's, and a stream without answers loses nothing by moving.
  */
 static __always_inline bool keeps(const struct abi_backend *b, __u8 proto)
 {
 	return proto == IPPROTO_UDP ? b && b->state == BACKEND_SERVING : takes_old(b);
+}
+
+static __always_inline bool keeps_sessions(const struct abi_backend *b)
+{
+	return b && b->state == BACKEND_DRAINING && b->spare == BACKEND_STOPS;
 }
 
 /*
@@ -235,7 +241,7 @@ static __always_inline bool is_to_cluster_addr(const struct packet *p)
 	return kind && *kind == HOST_ADDR_OF_CLUSTER;
 }
 
-/* The time of "udp_seen" comes from the jiffies, which cost no call. It is never zero. */
+/* The time of "udp_seen" comes from the jiffies, which cost no call. Its lowest bit is set. */
 static __always_inline __u16 udp_seen_now(void)
 {
 	return (__u16)(bpf_jiffies64() * config.jiffy_ns >> ABI_SEEN_SHIFT) | 1;
@@ -246,8 +252,12 @@ static __always_inline void note_hash(__u32 hash)
 	struct abi_udp_seen *seen = bpf_map_lookup_elem(&udp_seen, CONSTANT_KEY(0));
 	__u16 now = udp_seen_now();
 
-	if (seen && seen->at[hash % ABI_UDP_SEEN] != now)
-		seen->at[hash % ABI_UDP_SEEN] = now;
+	if (!seen)
+		return;
+	__u16 *at = &seen->at[hash % ABI_UDP_SEEN], was = *at, pause = now - was;
+
+	if (pause > 1)
+		*at = was && pause <= UDP_SEEN_SESSION ? now : now - 1;
 }
 
 /* Returns the time since the last datagram with p's hash, in steps of 2 s. */
@@ -257,7 +267,29 @@ GLOBAL_SUBPROG __u64 udp_pause_ns(const struct abi_service *s, const struct pack
 	const struct abi_udp_seen *seen = bpf_map_lookup_elem(&udp_seen, CONSTANT_KEY(0));
 	__u16 was = seen ? seen->at[hash % ABI_UDP_SEEN] : 0;
 
-	return was ? (__u64)(__u16)(udp_seen_now() - was) << ABI_SEEN_SHIFT : ~0ULL;
+	return was ? (__u64)(__u16)(udp_seen_now() - (was | 1)) << ABI_SEEN_SHIFT : ~0ULL;
+}
+
+/*
+ * The backend that stops and may have p's flow as a session; else 0. prev: as for choose_changing(). This node does not know
+ * whether the flow was answered, so the backend's node passes it on if it was not.
+ */
+GLOBAL_SUBPROG __u32 stopping_backend(const struct abi_service *s, const struct packet *p, __u32 prev)
+{
+	const struct abi_udp_seen *seen = bpf_map_lookup_elem(&udp_seen, CONSTANT_KEY(0));
+
+	if (!s || !p || !seen)
+		return 0;
+	__u16 was = seen->at[flow_hash(p, s->flags) % ABI_UDP_SEEN];
+
+	if (!(was & 1) || (__u16)(udp_seen_now() - was) > UDP_SEEN_SESSION)
+		return 0;
+	struct abi_choice_key k = choice_key(p);
+	const struct abi_choice *c = lru_get(udp_choices, &k);
+	__u32 i = c ? c->backend : prev;
+	const struct abi_backend *b = backend_of(i);
+
+	return keeps_sessions(b) && (!c || c->uid == b->uid) ? i : 0;
 }
 
 /*
@@ -305,6 +337,8 @@ GLOBAL_SUBPROG int choose_changing(struct abi_service *s, const struct packet *p
 	bool begins = p->proto != IPPROTO_UDP && is_new(p), settles = false;
 	__u32 cur = c->backend, known = begins ? 0 : recall(&k, p, &settles);
 
+	if (!known && p->proto == IPPROTO_UDP)
+		known = stopping_backend(s, p, prev);
 	if (known) {
 		c->backend = known;
 		c->keep = settles ? KEEP_FLOW : KEEP_NOT;

@@ -58,6 +58,19 @@ GLOBAL_SUBPROG int vip_flow_put(const struct packet *p, __u32 backend, __u64 soc
 	return proto_put(vip_flows, VIP_FLOWS, udp, &k, &v, &s->use) ? -1 : 0;
 }
 
+/* Does the flow with key k stay with b, which takes no new ones? Only a UDP flow that b has answered does. */
+SUBPROG bool stays_as_session(const struct abi_flow_key *k, const struct abi_backend *b)
+{
+	struct abi_flow_key back = *k;
+
+	if (!keeps_sessions(b))
+		return false;
+	back.peer = b->ip.w[3];
+	const struct abi_flow *f = lru_get(udp_vip_flows, &back);
+
+	return f && (f->flags & FLOW_ANSWERED);
+}
+
 /*
  * The backend of p's flow, if that keeps it; else 0, or NOT_KNOWN if the old program may know the flow. A socket with
  * the port of an earlier one begins a new flow.
@@ -74,7 +87,9 @@ GLOBAL_SUBPROG __u32 vip_flow_backend(const struct packet *p, __u64 socket, bool
 	__u32 backend = f->backend;
 	const struct abi_backend *b = backend_of(backend);
 
-	if (!b || b->uid != f->task || !keeps(b, k.proto) || (socket && f->client6 && f->client6 != socket))
+	if (!b || b->uid != f->task || (socket && f->client6 && f->client6 != socket))
+		return 0;
+	if (!keeps(b, k.proto) && !stays_as_session(&k, b))
 		return 0;
 	if (k.proto == IPPROTO_UDP) {
 		note_datagram(f);

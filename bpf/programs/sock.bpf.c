@@ -104,9 +104,18 @@ static __always_inline int to_task(struct bpf_sock_addr *ctx, struct abi_addr *a
 	return 1;
 }
 
+/* Has the socket read an answer of the backend at this address? */
+static __noinline bool was_answered(struct bpf_sock_addr *ctx, const struct abi_addr *backend)
+{
+	struct abi_sock_key k = key_of(ctx, SOCK_REVERSE, backend, (__be16)ctx->user_port);
+	const struct abi_sock *reverse = lru_get(udp_socks, &k);
+
+	return reverse && reverse->seen;
+}
+
 /*
  * Rewrites *a if it is a service's address. 1 = go on, 0 = refuse. An unconnected UDP socket keeps its first backend
- * while that serves.
+ * while that serves, and while it stops if it has answered.
  */
 static __noinline int to_backend(struct bpf_sock_addr *ctx, struct abi_addr *a, bool connect)
 {
@@ -148,7 +157,8 @@ static __noinline int to_backend(struct bpf_sock_addr *ctx, struct abi_addr *a, 
 		struct abi_sock *known = lru_get(udp_socks, &k);
 		if (known) {
 			b = backend_of(known->backend);
-			if (b && b->uid == known->uid && keeps(b, IPPROTO_UDP)) {
+			if (b && b->uid == known->uid &&
+			    (keeps(b, IPPROTO_UDP) || (keeps_sessions(b) && was_answered(ctx, &known->addr)))) {
 				note_seen(&known->seen);
 				*a = known->addr;
 				return 1;
@@ -182,6 +192,7 @@ static __noinline int to_backend(struct bpf_sock_addr *ctx, struct abi_addr *a, 
 	if (!connect) {
 		struct abi_sock_key k = key_of(ctx, SOCK_FORWARD, &dialled, port);
 		share_put(udp_socks, TABLE_UDP_SOCKS, &k, &v, use_of(i, a->w[3]));
+		v.seen = 0;
 	}
 	v.addr = dialled;
 	if (connect)

@@ -102,6 +102,16 @@ static __always_inline bool takes_begun(const struct target *t)
 	return t->ifindex && t->serving && b && !b->spare;
 }
 
+/* Does f go to another task, now that its own takes no new flows? A connection does if the task has refused it. */
+GLOBAL_SUBPROG int is_leaving(const struct abi_flow *f, __u8 proto)
+{
+	if (!f)
+		return false;
+	if (proto == IPPROTO_UDP)
+		return !abi_is_session(f) || !keeps_sessions(backend_of(f->backend));
+	return f->state == FLOW_SYN && (f->flags & FLOW_REFUSED);
+}
+
 /*
  * Delivers a packet to t or to another backend: when t is draining or gone and the flow is new, or when t does not have
  * an old flow. DIALLED: t is now that other backend, on another node.
@@ -122,8 +132,7 @@ GLOBAL_SUBPROG int serve_here(struct __sk_buff *skb, const struct packet *p, str
 		f = flow_find_first(&k, p);
 		if (!f && hide_client(p, t, o))
 			f = flow_find(&k, p, t, o, port);
-		/* The task refused this connection and takes no new ones: another may have it. */
-		if (f && !t->serving && f->state == FLOW_SYN && (f->flags & FLOW_REFUSED))
+		if (f && !t->serving && is_leaving(f, p->proto))
 			f = 0;
 	}
 	if (!f && may_be_older_connection(p))

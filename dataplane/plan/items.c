@@ -79,8 +79,8 @@ static bool ip_eq(const struct ip_addr *a, const struct ip_addr *b)
 static bool backend_equal(const struct ebpf_backend *a, const struct ebpf_backend *b)
 {
 	return ip_eq(&a->ip, &b->ip) && ip_eq(&a->node, &b->node) && a->local == b->local && a->weight == b->weight &&
-	       a->state == b->state && a->spare == b->spare && a->suspected == b->suspected && a->group == b->group &&
-	       !memcmp(a->ejected, b->ejected, sizeof(a->ejected));
+	       a->state == b->state && a->spare == b->spare && a->suspected == b->suspected && a->stops == b->stops &&
+	       a->group == b->group && !memcmp(a->ejected, b->ejected, sizeof(a->ejected));
 }
 
 static bool range_equal(const struct ebpf_range *a, const struct ebpf_range *b)

@@ -115,6 +115,7 @@ static void add_part(struct build *b, const struct plan_in *in, const service_id
 			                       dp_nearness(&in->desired->nodes, &in->desired->self, &b->s->near, ep),
 			               .silent = silence && silence >= avoided_from(b->s),
 			               .lost = silence == SILENCE_LONG };
+		x.b.stops = x.b.state == DP_DRAINING && !ended && !ep->unready && silence != SILENCE_LONG;
 		if (!in->leaderless)
 			put_ejected(b->s, ep, &x.b);
 		vec_push(&b->found, x);
@@ -187,9 +188,12 @@ static void keep_last(struct build *b)
 	for (size_t i = 0; i < b->found.len; i++)
 		if (b->found.data[i].b.state == DP_SERVING && !b->found.data[i].b.spare)
 			return;
-	for (size_t i = 0; i < b->found.len; i++)
-		if (b->found.data[i].b.state == DP_DRAINING && !b->found.data[i].b.spare && !b->found.data[i].unready)
-			b->found.data[i].b.state = DP_SERVING;
+	VEC_EACH(&b->found, struct candidate, c) {
+		if (c->b.state != DP_DRAINING || c->b.spare || c->unready)
+			continue;
+		c->b.state = DP_SERVING;
+		c->b.stops = false;
+	}
 }
 
 /* Tasks on silent nodes keep only their open flows, if another task takes the new ones. */

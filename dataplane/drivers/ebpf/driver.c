@@ -257,6 +257,16 @@ static void poll_kernel(struct node *node)
 	stale_confirm(&state_of(node)->stale, node->uplinks.data, node->uplinks.len);
 }
 
+static bool has_session(struct node *node, const struct dp_task *t, uint32_t within_s)
+{
+	int64_t since_ns = clock_mono_ns() - within_s * NS_PER_SEC;
+
+	LIST_EACH(&t->nets, const struct dp_tnet, n)
+		if (n->ingress && ebpf_has_session(node->ebpf, &n->wire.ip, since_ns))
+			return true;
+	return false;
+}
+
 static void rerouted(struct node *node)
 {
 	struct mesh_err err = { 0 };
@@ -485,6 +495,7 @@ const struct driver driver_ebpf = {
 	.backend_stats = backend_stats,
 	.fills = fills,
 	.refused = refused,
+	.has_session = has_session,
 	.detour = detour,
 	.stats = stats,
 	.watch = watch,

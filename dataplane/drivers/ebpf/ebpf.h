@@ -249,6 +249,7 @@ struct ebpf_backend {
 	enum dp_backend_state state; /* only serving ones are in the table */
 	bool spare;                  /* gets no new flows from this node, even if it serves */
 	bool suspected;              /* it drains only because its node is silent */
+	bool stops;                  /* it drains, but still runs and answers: it keeps its UDP sessions */
 	uint64_t group; /* nonzero: it serves, and gets the new flows of the split ranges with this group */
 	uint16_t ejected
 		[DP_PORT_STATES_MAX]; /* TCP ports, as clients dial them, whose new connections avoid it; 0: none */
@@ -327,6 +328,8 @@ void ebpf_del_port(struct ebpf *e, uint8_t proto, uint16_t published);
 /* ---- what the programs store ---- */
 /* TCP connections through published ports that are open to this task address (UDP just ages out). */
 [[nodiscard]] int ebpf_flow_count(struct ebpf *e, const struct ip_addr *task, size_t *out);
+/* Has a UDP session through a published port of this task address had a datagram since then? */
+bool ebpf_has_session(struct ebpf *e, const struct ip_addr *task, int64_t since_ns);
 /* Flows to address that came in at the node from, count as having come in at to; NULL: at this one. */
 void ebpf_flow_redirect(struct ebpf *e, const struct ip_addr *address, const struct ip_addr *from,
                         const struct ip_addr *to);

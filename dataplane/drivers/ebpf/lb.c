@@ -51,6 +51,13 @@ static enum abi_backend_state abi_state(enum dp_backend_state s)
 	}
 }
 
+static uint8_t abi_spare(const struct ebpf_backend *b)
+{
+	if (b->stops)
+		return BACKEND_STOPS;
+	return b->suspected && !b->spare ? BACKEND_SUSPECTED : b->spare;
+}
+
 static struct member *member_new(struct ebpf *e, struct service *s, const struct abi_addr *ip)
 {
 	uint32_t i = lb_backend_alloc(e);
@@ -86,7 +93,7 @@ static int member_set(struct ebpf *e, struct service *s, const struct ebpf_backe
 		memcpy(b->mac, iface->mac, sizeof(b->mac));
 	else
 		dp_mac_of(&w->ip, b->mac);
-	b->spare = w->suspected && !w->spare ? BACKEND_SUSPECTED : w->spare;
+	b->spare = abi_spare(w);
 	b->state = (uint8_t)abi_state(w->suspected ? DP_SERVING : w->state);
 	return 0;
 }

@@ -494,6 +494,31 @@ static void forget(struct node *node)
 	vec_fini(&flows);
 }
 
+static bool is_answered_by(const struct dp_task *t, const struct ct_flow *f)
+{
+	LIST_EACH(&t->nets, const struct dp_tnet, n)
+		if (!memcmp(&f->answers, &n->wire.ip, sizeof(f->answers)) ||
+		    !memcmp(&f->answers, &n->wire.ip6, sizeof(f->answers)))
+			return true;
+	return false;
+}
+
+static bool has_session(struct node *node, const struct dp_task *t, uint32_t within_s)
+{
+	CLEAN_VEC struct ct_flows flows = { 0 };
+	const struct timeouts udp = timeouts_get();
+
+	int rc = ct_datagrams(node->nfnl, false, &flows);
+	if (!rc && state_of(node)->steer6)
+		rc = ct_datagrams(node->nfnl, true, &flows);
+	if (rc)
+		log_debug("cannot list the sessions of a task that stops error=%s", mesh_code_text(rc));
+	VEC_EACH(&flows, const struct ct_flow, f)
+		if (f->translated && f->stream && is_answered_by(t, f) && timeouts_quiet_s(&udp, f) <= within_s)
+			return true;
+	return false;
+}
+
 /* A socket that dialled a former address keeps that as its peer. forget() sees to the task that answers it. */
 static bool detour(struct node *node, const struct dp_task *, uint32_t vni, const struct sd_sock *s, bool syn)
 {
@@ -532,6 +557,7 @@ const struct driver driver_nft = {
 	.ban = ban,
 	.sweep = sweep,
 	.forget = forget,
+	.has_session = has_session,
 	.detour = detour,
 	.redirect = redirect,
 	.stats = stats,

@@ -10,8 +10,9 @@
 #include "dataplane/plan/subnets.h"
 
 #define MARK_MASQ 0x80000000u
-#define FAST_ADDRS_MAX 8         /* each has an element for each port */
-#define TUNNEL_VNI_MAX 0xffffffu /* networks above are the node's own */
+#define RULES_BUT_SESSIONS "but sessions" /* in only_here: a task elsewhere stops, and keeps its sessions */
+#define FAST_ADDRS_MAX 8                  /* each has an element for each port */
+#define TUNNEL_VNI_MAX 0xffffffu          /* networks above are the node's own */
 
 static const uint8_t reply_mac[6] = { 0x02, 0x50, 0, 0, 0, 1 }; /* bpf/tunnel/tunnel.h */
 enum { MAC_MARK = 0x4c, MAC_MASQ = 2, MAC_VARIANTS = 4 };
@@ -93,6 +94,14 @@ static bool has_remote(const struct item *svc)
 	return false;
 }
 
+static bool stops_elsewhere(const struct item *svc)
+{
+	VEC_EACH(&svc->backends, const struct ebpf_backend, b)
+		if (!b->local && b->stops)
+			return true;
+	return false;
+}
+
 /* Makes the chains of a service, once, and what leads this port to its tasks. False: this table has no such service. */
 static bool port_service(struct rules *r, const struct rules_in *in, struct port_build *b, uint64_t service,
                          uint16_t target)
@@ -106,7 +115,8 @@ static bool port_service(struct rules *r, const struct rules_in *in, struct port
 		rules_published(r, in, svc);
 	targets(r, in, b->p, svc, target);
 	if (b->p->proto == IPPROTO_UDP && rules_serves_only_here(in, svc))
-		free(map_put(&r->only_here, port_text(b->p->published).s, xstrdup("")));
+		free(map_put(&r->only_here, port_text(b->p->published).s,
+		             xstrdup(stops_elsewhere(svc) ? RULES_BUT_SESSIONS : "")));
 	b->services++;
 	b->remote |= has_remote(svc);
 	b->direct += svc->svc.direct_return;
@@ -562,9 +572,14 @@ bool rules_is_orphan(const struct rules *r, const struct nft_entry *e)
 	return true;
 }
 
+static bool keeps(const struct rules *r, const struct ct_flow *f)
+{
+	return map_has(&r->takes, IP(&f->answers)) || (f->stream && map_has(&r->stopping, IP(&f->answers)));
+}
+
 bool rules_moves(const struct rules *a, const struct rules *b, const struct ct_flow *f, uint32_t quiet_s)
 {
-	if (f->protocol != IPPROTO_UDP || !map_has(&a->takes, IP(&f->answers)) || map_has(&b->takes, IP(&f->answers)))
+	if (f->protocol != IPPROTO_UDP || !keeps(a, f) || keeps(b, f))
 		return false;
 	return (f->answered && quiet_s >= RESTS_S) || rules_is_vip(b, &f->dst);
 }
@@ -572,18 +587,19 @@ bool rules_moves(const struct rules *a, const struct rules *b, const struct ct_f
 bool rules_comes_home(const struct rules *a, const struct rules *b, const struct ct_flow *f)
 {
 	const struct port_text port = port_text(f->dport);
+	const char *was = map_get(&a->only_here, port.s), *is = map_get(&b->only_here, port.s);
 
-	if (!map_has(&b->only_here, port.s) || map_has(&a->only_here, port.s))
+	if (!is || (was && streq(was, is)) || (f->stream && streq(is, RULES_BUT_SESSIONS)))
 		return false;
 	if (f->translated)
-		return ip_addr_is_loopback(&f->dst) && !map_has(&b->takes, IP(&f->answers));
+		return ip_addr_is_loopback(&f->dst) && !keeps(b, f);
 	return !ip_addr_is_loopback(&f->dst) && memcmp(&f->src, &f->dst, sizeof(f->src)) == 0;
 }
 
 void rules_fini(struct rules *r)
 {
-	struct map *maps[] = { &r->elems, &r->chains,    &r->counters,     &r->routes,
-		               &r->takes, &r->only_here, &r->stale_chains, &r->stale_counters };
+	struct map *maps[] = { &r->elems,    &r->chains,    &r->counters,     &r->routes,        &r->takes,
+		               &r->stopping, &r->only_here, &r->stale_chains, &r->stale_counters };
 	for (size_t i = 0; i < ARRAY_SIZE(maps); i++) {
 		MAP_FOREACH(maps[i], e)
 			free(e->value);

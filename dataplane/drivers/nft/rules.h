@@ -22,7 +22,8 @@
  * Flows:   connections to tasks of this node are in conntrack. Those passed on to other nodes are in maps that the
  *          rules fill ("flows", "syns", "ended", "datagrams", "reserve"), and keep their task while it is in "live";
  *          UDP only while it is in "serving", because a client port that is used again looks like the old flow. UDP flows with one
- *          answer are also in "answered", and with more in "sessions", while these have room. Where a service
+ *          answer are also in "answered", and with more in "sessions", while these have room. The latter also stay with
+ *          a task that stops, which is in "keeping". Where a service
  *          has affinity, "affine" has each client's task, for both kinds. The new holder of an address of the cluster
  *          has no entries for its connections: the nodes search for their tasks with the chains "n_".
  * Marks:   packets whose task is chosen: 0x6d and 24 bits of the task's address, until they are translated. Connections
@@ -85,6 +86,7 @@ struct rules {
 	struct map counters;  /* names */
 	struct map routes;    /* destination -> struct rules_route */
 	struct map takes;     /* addresses that connections to a service are translated to: of serving tasks */
+	struct map stopping;  /* the same of tasks that stop, and keep their UDP sessions */
 	struct map only_here; /* published UDP ports of services whose serving tasks are all on this node */
 	struct map stale_chains, stale_counters; /* still in the kernel, but unused: the next change removes them */
 	bool six;
@@ -159,7 +161,7 @@ void rules_change_text(const char *table, const struct rules *a, const struct ru
 /* A transaction with the changes of b or, with all, one that replaces all bans; the first and the last ban need that. Empty when there is nothing to do. */
 void rules_bans_text(const char *table, bool six, const struct bans *b, bool all, struct buf *out);
 /*
- * Is UDP flow f to be deleted after the change from a to b, because its task gets no new flows any more? One to a published
+ * Is UDP flow f to be deleted after the change from a to b, because its task does not keep it any more? One to a published
  * port only if it was answered and is idle. quiet_s: seconds since its last packet.
  */
 bool rules_moves(const struct rules *a, const struct rules *b, const struct ct_flow *f, uint32_t quiet_s);

@@ -56,6 +56,7 @@ static const struct {
 	{ "map live_at", "type mark : ipv4_addr" },
 	{ "map marks", "type ipv4_addr : mark" },
 	{ "map serving", "type mark : verdict" },
+	{ "map keeping", "type mark : verdict" },
 	{ "map hostports", "type inet_proto . inet_service : ipv4_addr . inet_service" },
 	{ "set moving_hostports", "type ipv4_addr . inet_service" },
 	{ "map here", "type mark . inet_proto . inet_service : ipv4_addr . inet_service" },
@@ -340,7 +341,7 @@ static const char base[] =
 	" meta l4proto sctp goto recall_association\n"
 	" meta mark set @K map @datagrams meta mark vmap @serving\n"
 	" meta mark set @K map @reserve meta mark vmap @serving\n"
-	" meta mark set @K map @sessions update @sessions { @K timeout 3m : meta mark } meta mark vmap @serving\n"
+	" meta mark set @K map @sessions update @sessions { @K timeout 3m : meta mark } meta mark vmap @keeping\n"
 	" meta mark set @K map @answered update @answered { @K timeout 3m : meta mark } meta mark vmap @serving\n"
 	" goto forget_datagram\n"
 	"}\n"

@@ -65,7 +65,7 @@ uint32_t rules_task_mark(const struct ip_addr *ip);
 
 /* key: "set\nkey" as nft prints it. */
 void rules_elem(struct rules *r, const char *data, const char *fmt, ...) MESH_PRINTF(3, 4);
-/* Adds ip to r->takes if b serves. ip: what connections to b are translated to. */
+/* Adds ip to r->takes if b serves, or to r->stopping. ip: what connections to b are translated to. */
 void rules_takes(struct rules *r, const struct ebpf_backend *b, const struct ip_addr *ip);
 /* Takes what body holds. */
 void rules_chain(struct rules *r, const char *name, struct buf *body);

@@ -63,6 +63,8 @@ void rules_takes(struct rules *r, const struct ebpf_backend *b, const struct ip_
 {
 	if (b->state == DP_SERVING || b->suspected)
 		put(&r->takes, IP(ip), xstrdup(""));
+	else if (b->stops)
+		put(&r->stopping, IP(ip), xstrdup(""));
 }
 
 void rules_chain(struct rules *r, const char *name, struct buf *body)

@@ -73,8 +73,8 @@ static const char *backend_chain(const struct ebpf_backend *b, char out[16])
 }
 
 /*
- * Stored flows keep their task as long as it exists. UDP only while it serves: draining does not wait for datagrams,
- * and a client port that another socket uses now looks like the old flow.
+ * Stored flows keep their task as long as it exists. Of UDP, only sessions stay with one that stops:
+ * a client port that another socket uses now looks like the old flow.
  */
 static void live(struct rules *r, const struct ebpf_backend *b, const char *chain)
 {
@@ -82,6 +82,8 @@ static void live(struct rules *r, const struct ebpf_backend *b, const char *chai
 	rules_elem(r, verdict, "live\n0x%08x", rules_task_mark(&b->ip));
 	if (b->state == DP_SERVING || b->suspected)
 		rules_elem(r, verdict, "serving\n0x%08x", rules_task_mark(&b->ip));
+	if (b->state == DP_SERVING || b->suspected || b->stops)
+		rules_elem(r, verdict, "keeping\n0x%08x", rules_task_mark(&b->ip));
 }
 
 static void remote_rules(struct rules *r, const struct rules_in *in, const struct ebpf_backend *b)

@@ -333,6 +333,8 @@ static void move_datagrams(struct steer *l, const struct rules *want)
 	bool any = false;
 	MAP_FOREACH(&l->now.takes, e)
 		any |= !map_has(&want->takes, e->key);
+	MAP_FOREACH(&l->now.stopping, e)
+		any |= !map_has(&want->stopping, e->key);
 	if (!any)
 		return;
 	const struct timeouts udp = timeouts_get();
@@ -381,8 +383,10 @@ static void bring_home(struct steer *l, const struct rules *want)
 	CLEAN_VEC struct ct_flows flows = { 0 };
 	bool any = false;
 
-	MAP_FOREACH(&want->only_here, e)
-		any |= !map_has(&l->now.only_here, e->key);
+	MAP_FOREACH(&want->only_here, e) {
+		const char *was = map_get(&l->now.only_here, e->key);
+		any |= !was || !streq(was, e->value);
+	}
 	int rc = any ? ct_datagrams(l->nfnl, l->six, &flows) : 0;
 	VEC_EACH(&flows, const struct ct_flow, f)
 		if (!rc && rules_comes_home(&l->now, want, f))

@@ -25,6 +25,7 @@
 #define WATCH_NS (600 * NS_PER_SEC)       /* for ports that it opens later */
 #define LATE_NS (5 * NS_PER_SEC)          /* until silent ports are reported as late */
 #define ALONE_NS (2 * NS_PER_SEC)         /* for open requests, when no other task takes new ones */
+#define SESSION_IN_USE_S 3                /* A task that stops waits for a UDP session until it pauses for so long. */
 /* States in which data or a FIN may still have to reach the peer. In FIN_WAIT2 and TIME_WAIT all is acknowledged. */
 #define OPEN_STATES                                                                                                    \
 	(1u << TCP_ESTABLISHED | 1u << TCP_SYN_RECV | 1u << TCP_FIN_WAIT1 | 1u << TCP_CLOSE_WAIT |                     \
@@ -268,6 +269,12 @@ static size_t open_connections(const struct node *node, const struct dp_task *t)
 	return rc ? 1 : n;
 }
 
+static bool has_session(struct node *node, const struct dp_task *t)
+{
+	/* One socket is the resolver's. */
+	return sd_inuse(t->pid).udp > 1 && node->driver->has_session(node, t, SESSION_IN_USE_S);
+}
+
 static void poll_flows(struct listeners_part *self, struct dp_task *t)
 {
 	struct node *node = self->node;
@@ -281,7 +288,7 @@ static void poll_flows(struct listeners_part *self, struct dp_task *t)
 	             !nobody_follows(&node->desired, &t->id) && !sleep_takes(self->sleep, t);
 
 	if (!alone) {
-		size_t open = open_connections(node, t);
+		bool open = open_connections(node, t) || has_session(node, t);
 		sockets_walked(node, began);
 		if (open)
 			return;

@@ -178,6 +178,95 @@ static void quiet_sessions_keep_their_task_after_scaling_up(void **)
 	ebpf_del_service(e, 77);
 }
 
+/* The tasks are 10.0.0.21, which may stop, and 10.0.0.22. */
+static void set_pair(enum dp_backend_state first, bool stops)
+{
+	struct ebpf_backend b[] = {
+		{ .ip = ip_of("10.0.0.21"), .node = ip_of(N2), .state = first, .stops = stops },
+		{ .ip = ip_of("10.0.0.22"), .node = ip_of(N2), .state = DP_SERVING },
+	};
+
+	OK(ebpf_set_service(e, &(struct ebpf_service){ .key = 77, .vni = INGRESS_VNI, .backends = b, .n = 2 }, &err));
+}
+
+/* Moves the times back, and keeps what each says about a session. */
+static void pause_hashes(uint16_t units)
+{
+	struct abi_udp_seen *seen =
+		mmap(NULL, sizeof(*seen), PROT_READ | PROT_WRITE, MAP_SHARED, loaded_map(e, "udp_seen")->fd, 0);
+
+	assert_true(seen != MAP_FAILED);
+	for (size_t i = 0; i < ABI_UDP_SEEN; i++)
+		if (seen->at[i])
+			seen->at[i] -= units;
+	munmap(seen, sizeof(*seen));
+}
+
+static void only_sessions_go_on_to_a_task_that_stops(void **)
+{
+	enum dp_backend_state states[CROWD];
+	int at[100], stayed = 0;
+
+	age_hashes(0);
+	begin_crowd(states, 2);
+	for (int f = 0; f < 100; f++)
+		at[f] = datagram_goes_to(f);
+	pause_hashes(44);
+	for (int f = 0; f < 50; f++)
+		assert_int_equal(datagram_goes_to(f), at[f]);
+	pause_hashes(44);
+
+	set_pair(DP_DRAINING, true);
+	for (int f = 0; f < 50; f++) {
+		assert_int_equal(datagram_goes_to(f), at[f]);
+		stayed += at[f] == 0;
+	}
+	assert_true(stayed);
+	for (int f = 50; f < 100; f++)
+		assert_int_equal(datagram_goes_to(f), 1);
+
+	set_pair(DP_DRAINING, false);
+	for (int f = 0; f < 50; f++)
+		assert_int_equal(datagram_goes_to(f), 1);
+	ebpf_del_service(e, 77);
+}
+
+static void set_task_here(enum dp_backend_state state, bool stops)
+{
+	struct ebpf_backend b[] = {
+		{ .ip = ip_of("10.0.0.11"), .local = true, .state = state, .stops = stops },
+		{ .ip = ip_of("10.0.0.22"),
+		  .node = ip_of(N2),
+		  .state = state == DP_SERVING ? DP_STARTING : DP_SERVING },
+	};
+
+	OK(ebpf_set_service(e, &(struct ebpf_service){ .key = 77, .vni = INGRESS_VNI, .backends = b, .n = 2 }, &err));
+}
+
+static void a_stream_without_answers_leaves_a_task_that_stops(void **)
+{
+	const int stream = 200, session = 201;
+
+	age_hashes(0);
+	empty_choices();
+	set_task_here(DP_SERVING, false);
+	set_port(8099, 77, false);
+	int here = datagram_goes_to(stream);
+
+	assert_int_equal(datagram_goes_to(session), here);
+	age_flows(TABLE_UDP_FLOWS, 4);
+	pause_hashes(4);
+	assert_int_equal(datagram_goes_to(stream), here);
+	assert_int_equal(datagram_goes_to(session), here);
+	run_row(&(struct row){
+		"an answer", PROG_TASK, H1, { T1_TO(CLIENT, 80, 30000 + session), .proto = UDP }, TC_ACT_REDIRECT });
+
+	set_task_here(DP_DRAINING, true);
+	assert_int_equal(datagram_goes_to(stream), 1);
+	assert_int_equal(datagram_goes_to(session), here);
+	ebpf_del_service(e, 77);
+}
+
 /* A task of the crowd sends to the client of datagram_goes_to(f). */
 static void crowd_answers(int f)
 {

@@ -7,9 +7,10 @@ entries' times; tests/bpf/programs/idle.h has those of the eBPF driver.
 import contextlib
 import json
 import socket
+import time
 
 import pytest
-from machines import Answer, Machine, Network
+from machines import DRIVERS, Answer, Machine, Network
 from meshlab import wait_for
 
 NODE, NODE6, NODE2, PORT = "192.0.2.11", "2001:db8:1::11", "192.0.2.12", 8080
@@ -84,3 +85,42 @@ def test_nft_keeps_a_half_closed_connection(network: Network) -> None:
         with client.connected(NODE, 9000, source_port=20001) as s:
             s.shutdown(socket.SHUT_WR)
             assert wait_for(lambda: tracked_for(n1, "CLOSE_WAIT", "sport=20001"), 10, "the half-close") > 3000
+
+
+@pytest.mark.parametrize("driver", DRIVERS)
+def test_a_session_stays_with_a_task_that_stops(network: Network, lan: list[Machine], driver: str) -> None:
+    n1, n2, _, client = lan
+    cluster = network.cluster({n1: NODE, n2: NODE2}, driver)
+    cluster.overlay("net")
+    old = cluster.service("old", n2, "--network", "net", "-p", f"{PORT}:8000/udp", "--stop-grace-period", "5m")
+    app = cluster.service("app", n1, "--network", "net")
+    vip = cluster.vip("old", "net")
+    ways = [(client, NODE, PORT), (client, NODE6, PORT), (client, NODE2, PORT), (app, vip, 8000)]
+    for place, address, port in ways:
+        place.wait_answer(address, port, udp=True)
+
+    with contextlib.ExitStack() as stack:
+        sessions = [stack.enter_context(place.connected(address, port, udp=True)) for place, address, port in ways]
+        stack.callback(old.node.meshctl, "kill", old.container, rc=None)
+
+        def hosts() -> set[str]:
+            return {host_of(s) for s in sessions}
+
+        def keep_talking(seconds: float) -> None:
+            end = time.monotonic() + seconds
+            wait_for(lambda: hosts() != {"old"} or time.monotonic() > end, seconds + 10, "the time to pass")
+            assert hosts() == {"old"}
+
+        def new_flows_have_moved() -> bool:
+            return hosts() != {"old"} or all(place.ask(address, port, udp=True).host == "new" for place, address, port in ways)
+
+        keep_talking(3)
+        n1.meshctl("service", "update", "-d", "--update-order", "start-first", "--hostname", "new", "old")
+        wait_for(new_flows_have_moved, 30, "new flows to reach the new task")
+        keep_talking(2)
+
+        # The task ends long before its grace period does, once its sessions pause.
+        wait_for(lambda: n1.get(f"/tasks/{old.json['ID']}")["Status"]["State"] == "shutdown", 20, "the task to end")
+        for s in sessions:
+            s.settimeout(1)
+            wait_for(lambda: host_of(s) == "new", 10, "the session to move")

@@ -76,6 +76,32 @@ int ebpf_flow_count(struct ebpf *e, const struct ip_addr *task, size_t *out)
 	return rc;
 }
 
+struct session_search {
+	__be32 task;
+	int64_t since_ns;
+	bool found;
+};
+
+static void on_session(void *arg, const void *key, const void *value)
+{
+	const struct abi_flow_key *k = key;
+	const struct abi_flow *f = value;
+	struct session_search *s = arg;
+
+	s->found |= k->task == s->task && abi_is_session(f) && (int64_t)f->seen_ns >= s->since_ns;
+}
+
+bool ebpf_has_session(struct ebpf *e, const struct ip_addr *task, int64_t since_ns)
+{
+	struct session_search s = { .task = ebpf_addr(task).w[3], .since_ns = since_ns };
+
+	/* After a failure, the task stops without waiting. */
+	(void)each(e, TABLE_UDP_FLOWS, on_session, &s);
+	if (!s.found)
+		(void)each(e, ABI_OVERFLOW(TABLE_UDP_FLOWS), on_session, &s);
+	return s.found;
+}
+
 struct flow_purge {
 	struct ebpf *e;
 	unsigned table;

@@ -285,10 +285,11 @@ static void test_change_is_small(void **)
 	assert_non_null(strstr(buf_str(&text), "add element ip mesh_lb live { 0x6d000007 : goto r_0a000007 }\n"));
 	assert_non_null(strstr(buf_str(&text), "add element ip mesh_lb live_at { 0x6d000007 : 10.0.0.7 }\n"));
 	assert_non_null(strstr(buf_str(&text), "add element ip mesh_lb serving { 0x6d000007 : goto r_0a000007 }\n"));
+	assert_non_null(strstr(buf_str(&text), "add element ip mesh_lb keeping { 0x6d000007 : goto r_0a000007 }\n"));
 	unsigned elements = 0;
 	for (const char *e = buf_str(&text); (e = strstr(e, "element")); e++)
 		elements += strncmp(e, "element ip mesh_lb standing", 27) != 0;
-	assert_int_equal(elements, 3);
+	assert_int_equal(elements, 4);
 	buf_fini(&text);
 	rules_fini(&ra);
 	rules_fini(&rb);
@@ -433,6 +434,29 @@ static void test_datagrams_that_rest_move(void **)
 	assert_false(rules_moves(&a, &b, &tcp, 9) || rules_moves(&a, &b, &other, 9) || rules_moves(&a, &b, &waits, 9));
 	rules_fini(&a);
 	rules_fini(&b);
+	plan_table_fini(&t);
+}
+
+static void test_a_session_moves_when_its_task_has_stopped(void **)
+{
+	struct plan_table t = table(2);
+	struct rules_in in;
+	struct ct_flow single = { .protocol = IPPROTO_UDP, .answers = ip_of("10.0.1.5"), .answered = true };
+	struct ct_flow session = single;
+	struct rules serves = build(&t, &in);
+
+	session.stream = true;
+	backend(&t, 0)->state = DP_DRAINING;
+	struct rules ended = build(&t, &in);
+	backend(&t, 0)->stops = true;
+	struct rules stops = build(&t, &in);
+
+	assert_true(rules_moves(&serves, &stops, &single, 9));
+	assert_false(rules_moves(&serves, &stops, &session, 9));
+	assert_true(rules_moves(&stops, &ended, &session, 9));
+	rules_fini(&serves);
+	rules_fini(&stops);
+	rules_fini(&ended);
 	plan_table_fini(&t);
 }
 
@@ -649,6 +673,7 @@ int main(void)
 		cmocka_unit_test(test_a_change_leaves_what_packets_are_in),
 		cmocka_unit_test(test_old_flows_keep_their_task),
 		cmocka_unit_test(test_datagrams_that_rest_move),
+		cmocka_unit_test(test_a_session_moves_when_its_task_has_stopped),
 		cmocka_unit_test(test_affinity),
 		cmocka_unit_test(test_adoption),
 		cmocka_unit_test(test_only_addresses_of_the_cluster_are_searched),
