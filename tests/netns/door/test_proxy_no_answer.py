@@ -6,6 +6,7 @@ Clients repeat a request after REFUSED_STREAM, and when a kept connection closes
 import asyncio
 import contextlib
 import itertools
+import os
 import socket
 import struct
 from collections.abc import Callable, Iterator
@@ -225,3 +226,77 @@ def test_a_burst_keeps_to_the_streams_that_every_task_takes(p: Proxy) -> None:
             assert max(len(x.streams) for x in connections) <= usual_limit
 
     asyncio.run(run())
+
+
+def download(p: Proxy, host: str, ending: str, size: int, reload: bool = False) -> bool:
+    """Does an answer without a length look whole to a client of HTTP/2? Before "reset" and "leave", the client stops reading."""
+    async def run() -> bool:
+        begun, sent = asyncio.Event(), asyncio.Event()
+        stalls = ending in ("reset", "leave")
+
+        class Export(Site):
+            async def handle(self, x: Http1 | Stream, writer: asyncio.StreamWriter) -> None:
+                if value(await x.head(), ":path") == "/":
+                    await x.send_head([(":status", "204")], end=True)
+                    return
+                await x.send_head([(":status", "200"), ("content-type", "text/csv")])
+                await x.send(b"x" * 4000)
+                await begun.wait()
+                with contextlib.suppress(TimeoutError):
+                    await asyncio.wait_for(x.send(os.urandom(size)), 0.3 if stalls else PATIENCE_S)
+                if ending == "end":
+                    await x.end()
+                if ending == "reset":
+                    writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                    writer.transport.abort()
+                if ending == "close":
+                    writer.close()
+                sent.set()
+                await asyncio.Event().wait()
+
+        s = p.machine.socket()
+        with p.machine.entered():
+            server = await asyncio.start_server(Export().connected, TASK, PORT)
+        s.connect((NODE, 80))
+        c = Http2(*await asyncio.open_connection(sock=s))
+        with contextlib.closing(server), contextlib.closing(c.writer):
+            if reload:
+                assert await ask(c, "GET", host, "/") == "204" and p.start() == ""
+            x = Stream(c)
+            await x.send_head([(":method", "GET"), (":scheme", "http"), (":authority", host), (":path", "/export"), ("accept-encoding", "gzip")], end=True)
+            assert value(await x.head(), ":status") == "200"
+            begun.set()
+            if stalls:
+                assert isinstance(c.writer.transport, asyncio.Transport)
+                c.writer.transport.pause_reading()
+                await sent.wait()
+                if ending == "leave":
+                    x.reset()
+                    return False
+                c.writer.transport.resume_reading()
+            try:
+                body = await read_all(x)
+            except Broken:
+                return False
+            assert ending != "end" or host == "zip.test" or len(body) == 4000 + size
+            return True
+
+    return asyncio.run(asyncio.wait_for(run(), PATIENCE_S))
+
+
+@pytest.mark.parametrize("host", ["web.test", "zip.test", "h2c.test"])
+def test_an_answer_that_breaks_off_fails(p: Proxy, host: str) -> None:
+    for ending, size in ("end", 10), ("end", 3000000), ("close", 10), ("close", 3000000), ("reset", 10), ("reset", 20000000):
+        assert download(p, host, ending, size) == (ending == "end"), (ending, size)
+    wait_for(lambda: "fe=http" not in p.runtime("show sess"), what="the requests to end")
+    assert "Lua" not in p.errors() and p.warnings() == []
+    assert not download(p, host, "close", 10, reload=True)
+
+
+def test_the_line_of_a_broken_answer_has_its_status_and_blames_the_task(p: Proxy) -> None:
+    assert not download(p, "web.test", "close", 10) and not download(p, "web.test", "leave", 10)
+    assert not download(p, "hasty.test", "hang", 10) and not download(p, "web.test", "leave", 20000000)
+    wait_for(lambda: len(p.requests()) == 4, what="a line for each")
+    assert [line[0] for line in p.requests()] == ["200"] * 4
+    if haproxy_version() < (2, 8):
+        assert sorted(line[6].split("!")[1][:2] for line in p.requests()) == ["CD", "CD", "LH", "LH"]

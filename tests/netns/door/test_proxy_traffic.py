@@ -237,10 +237,10 @@ class Visit:
     async def page_that_breaks_off(self) -> None:
         size = self.rng.choice([0, 1000])
         await self.ask("half", size)
-        await self.x.head()
+        has_length = bool(value(await self.x.head(), "content-length"))
         assert await self.x.read() == self.mark.encode()
         self.site.lines_read[self.mark].release()
-        seems_whole = HAPROXY_2 and isinstance(self.x, Stream) and not self.direct  # a client compares the length, if there is one
+        seems_whole = HAPROXY_2 and isinstance(self.x, Stream) and not self.direct and has_length  # a client compares the length
         with contextlib.suppress(Broken):
             assert await self.x.read() == b"" and seems_whole
         self.x.reset()

@@ -81,12 +81,13 @@ local function is_invalid(channel)
 	return not tostring(why):find('out of range', 1, true)
 end
 
+local function client_left(txn) return txn.req:output() == 0 and not txn.req:may_recv() end
+
 -- A task's own REFUSED_STREAM is true, and is passed on; HAProxy 2.6 does not show it. A time limit looks like a closed
 -- connection here, so the clock tells them apart.
 local function answer_for_task(txn)
-	local client_left = txn.req:output() == 0 and not txn.req:may_recv()
 	local task_refused = txn.f.bs_rst_code and txn.f:bs_rst_code() == REFUSED_STREAM
-	if client_left or task_refused then return end
+	if client_left(txn) or task_refused then return end
 
 	if txn.f:date(0, 'ms') - txn:get_var('txn.sent_ms') > 0.95 * txn.f:cur_server_timeout() then
 		fail(txn, 504, 'The service has not answered in time.\n')
@@ -142,3 +143,62 @@ function class.new()
 	return setmetatable({ heads = 0 }, callbacks)
 end
 core.register_filter('no_answer', class, function(copy) return copy end)
+
+---- broken answers in HAProxy 2.6
+
+-- HAProxy ends a stream of HTTP/2 in the regular way when its answer breaks off. But it resets a stream on which it is to
+-- send the status 101. So the filter adds a second head with that status to a broken answer.
+local watched = {}
+watched.__index = watched
+
+-- Data waits until the buffer has sent all earlier data. So the reserve of the buffer stays free for the second head.
+function watched.http_payload(_, _, message)
+	if message:output() > 0 then return 0 end
+end
+
+function watched.http_end(answer) answer.whole = true end
+
+-- If the client has left, the request ends first, while the task's side is still open.
+-- The second done() only gives the log the task's status back. done() throws, and the stream would never end if that left the callback.
+function watched.end_analyze(answer, txn, channel)
+	if not channel:is_resp() then
+		answer.abandoned = client_left(txn) and txn.res:may_recv()
+	elseif not answer.whole and not answer.abandoned then
+		pcall(txn.done, txn, { status = 101 })
+		pcall(txn.done, txn, { status = answer.status })
+	end
+	return filter.CONTINUE
+end
+
+-- A client notices by itself if a declared length or the status of gRPC is missing. An answer of HTTP/1 without chunks
+-- ends when its connection does.
+local function needs_watch(txn)
+	if txn.f:fc_http_major() ~= 2 or txn.f:internal_htx_has_eom() == 1 or txn.f:status() == 101 then return false end
+	if txn.f:res_fhdr_cnt('transfer-encoding') > 0 then return true end
+	local type = txn.sf:res_fhdr('content-type') .. ';'
+	return txn.sf:res_ver() == '2.0' and txn.f:res_fhdr_cnt('content-length') == 0 and not type:find('^application/grpc[+;]')
+end
+
+local unwatched = {}
+unwatched.__index = unwatched
+
+function unwatched.http_headers(answer, txn, message)
+	if not message:is_resp() or not needs_watch(txn) then return end
+	answer.status = txn.f:status()
+	setmetatable(answer, watched)
+	filter.register_data_filter(answer, message.channel)
+end
+
+local next_is_http2 = false
+core.register_converters('mark_http2', function() next_is_http2 = true end)
+
+-- The class only tells HAProxy which callbacks a filter may have.
+local broken_answer = { id = 'broken_answer', flags = filter.FLT_CFG_FL_HTX, http_headers = unwatched.http_headers,
+	http_payload = watched.http_payload, http_end = watched.http_end, end_analyze = watched.end_analyze }
+
+function broken_answer.new()
+	if not next_is_http2 then return end
+	next_is_http2 = false
+	return setmetatable({}, unwatched)
+end
+core.register_filter('broken_answer', broken_answer, function(copy) return copy end)

@@ -179,11 +179,18 @@ static void put_no_answer_filter(struct buf *out)
 	              ".endif\n.endif\n");
 }
 
-/* This rule chooses no backend. It tells the filter that the request is open, and no other request runs before the filter begins. */
-static void put_open_mark(struct buf *out)
+/* answers.lua resets a stream of HTTP/2 whose answer breaks off. The filter must follow the compressor, which removes lengths. */
+static void put_broken_answer_filter(struct buf *out)
+{
+	buf_puts(out, ".if version_before(2.8)\n.if feature(LUA)\n\tfilter lua.broken_answer\n.endif\n.endif\n");
+}
+
+/* These rules choose no backend. They tell the filters about the request, and no other request runs before the filters begin. */
+static void put_filter_marks(struct buf *out)
 {
 	buf_puts(out, ".if version_before(2.8)\n.if feature(LUA)\n"
 	              "\tuse_backend next.h2c if !{ internal.htx.has_eom } { int(0),lua.mark_open -m found } FALSE\n"
+	              "\tuse_backend next.h2c if { fc_http_major 2 } { int(0),lua.mark_http2 -m found } FALSE\n"
 	              ".endif\n.endif\n");
 }
 
@@ -515,7 +522,7 @@ static void put_choice(struct buf *out, const struct door_want *w)
 	rule(out, kind, "allow unless " HAS(DOOR_FLAG_RULES));
 	put_http_rules(out, w, FORBIDDEN);
 	put_stopping(out);
-	put_open_mark(out);
+	put_filter_marks(out);
 
 	rule(out, "acl", "grpc req.fhdr(content-type) -m reg ^application/grpc($|[+;])");
 	if (door_spares_used(w)) {
@@ -630,7 +637,7 @@ static void put_internal_frontend(struct buf *out, const struct door_want *w)
 	put_http_rules(out, w, ANSWER(403, "The network policy does not allow this call."));
 	rule(out, kind, "set-var(txn.backend) str(internal) if { stopping }");
 
-	put_open_mark(out);
+	put_filter_marks(out);
 	rule(out, "use_backend", "%[var(txn.backend)].h2c if { fc_http_major 2 }");
 	rule(out, "use_backend", "%[var(txn.backend)].http");
 }
@@ -647,6 +654,7 @@ static void put_internal(struct buf *out, const struct door_want *w)
 	put_internal_next_backend(out, "internal.http", "");
 	put_internal_next_backend(out, "internal.h2c", DOOR_H2_WORDS);
 	put_no_answer_filter(out);
+	put_broken_answer_filter(out);
 }
 
 /* A body fills a buffer up to the reserve for added headers, which HAProxy limits to half of it. */
@@ -699,6 +707,7 @@ void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out)
 	put_next_backend(out, w, "next.http", "");
 	put_next_backend(out, w, "next.h2c", DOOR_H2_WORDS);
 	put_no_answer_filter(out);
+	put_broken_answer_filter(out);
 }
 
 static void put_request_words(const struct door_backend *b, const struct door_server *s, struct buf *out)
@@ -780,13 +789,16 @@ static void put_mode_rules(struct buf *out, enum door_mode mode)
 static void put_backend(struct buf *out, const struct door_backend *b)
 {
 	bool tcp = b->mode == DOOR_MODE_TLS || door_mode_is_check(b->mode);
+	bool serves_requests = b->mode == DOOR_MODE_HTTP || b->mode == DOOR_MODE_H2C;
 	buf_printf(out, "\nbackend %s from %s\n", b->name, tcp ? "streams" : "tasks");
 
 	put_mode_rules(out, b->mode);
 	if (b->rules)
 		buf_puts(out, b->rules);
-	else if (b->mode == DOOR_MODE_HTTP || b->mode == DOOR_MODE_H2C)
+	else if (serves_requests)
 		put_cheap_wait(out);
+	if (serves_requests)
+		put_broken_answer_filter(out);
 	if (b->sleeps)
 		buf_puts(out, "\ttimeout connect 15s\n\tno option srvtcpka # probes would keep it awake\n");
 

@@ -106,13 +106,17 @@ static uint32_t grpc_parse(struct word w)
 static enum door_abort abort_parse(struct word service)
 {
 	struct word state = word_after(service, '!');
-	if (state.n < 2 || state.p[1] != 'D')
+	if (state.n < 2)
+		return DOOR_ABORT_NONE;
+
+	bool reset_by_lua = state.p[0] == 'L' && state.p[1] == 'H'; /* answers.lua has found the answer broken. */
+	if (state.p[1] != 'D' && !reset_by_lua)
 		return DOOR_ABORT_NONE;
 
 	/* A server of HTTP/2 may reset a stream after a whole answer. */
 	if (memmem(service.p, service.n, ".h2c", strlen(".h2c")))
 		return DOOR_ABORT_NONE;
-	return state.p[0] == 'S' ? DOOR_ABORT_TASK : DOOR_ABORT_CLIENT;
+	return state.p[0] == 'S' || reset_by_lua ? DOOR_ABORT_TASK : DOOR_ABORT_CLIENT;
 }
 
 /* The termination state PR says that the proxy could not read the request. */

@@ -17,12 +17,10 @@ void door_hook_check(void *self, struct findings *out)
 {
 	const struct door *d = self;
 	if (door_proxy_major(d->proxy) == 2)
-		finding_add(
-			out, FINDING_INFO, FOUND_HAPROXY, NULL,
-			"if a service needs that: HAProxy 3.0, as Debian 13 has it, or a published port",
-			"with HTTP/2, HAProxy 2 cancels a gRPC call or an upload that is answered before its end, and "
-			"passes an answer that breaks off as whole unless it has a length; it does not compress "
-			"streams");
+		finding_add(out, FINDING_INFO, FOUND_HAPROXY, NULL,
+		            "if a service needs that: HAProxy 3.0, as Debian 13 has it, or a published port",
+		            "with HTTP/2, HAProxy 2 cancels a gRPC call or an upload that is answered before its end; "
+		            "it does not compress streams");
 }
 
 static bool is_door_port(unsigned port)

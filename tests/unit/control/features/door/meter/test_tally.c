@@ -405,6 +405,7 @@ static void a_success_is_whole_and_hides_no_failure(void **)
 		unsigned failures, failed, streaks;
 	} rows[] = {
 		{ ENDED("200", "SD"), "", 10, 10, 1 },
+		{ ENDED("200", "LH"), "", 10, 10, 1 },
 		{ ENDED("200", "SD") ENDED("200", "CD"), "", 10, 10, 1 },
 		{ "200 0 0 1 1 shop.test " SHOP ".h2c/" GOOD "!SD/-\n", GOOD },
 		{ ENDED("200", "CD"), GOOD },
