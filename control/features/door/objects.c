@@ -85,6 +85,7 @@ static void put_inner_routes(const struct store *s, const struct md_service *svc
 {
 	strs_clear(&outer->addresses);
 	strs_add(&outer->addresses, "0.0.0.0");
+	outer->port = l->http.port; /* A node sees by it which further routes name the port of the main one. */
 
 	MD_HTTP_EACH(&l->http, h) {
 		struct door_route *r = LIST_ADD(&outer->routes);

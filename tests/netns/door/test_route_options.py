@@ -128,6 +128,31 @@ def test_redirects_and_paths(p: Proxy) -> None:
     assert [p.ask("web.test", path).status for path in ("/blog/%2e%2e/x", "/en/..-x")] == [400, 400]
 
 
+def test_no_detour_leads_to_a_protected_path(p: Proxy) -> None:
+    serve(p, "web", {}, {"paths": ["/admin"], **basic()}, {"paths": ["/admin/public"]}, {"paths": ["/api"], "strip": "/api"},
+          {"paths": ["/old"], "rewrite": "^/old/(.*)-(.*) /$2/$1"}, {"paths": ["/in"], "strip": "/in", "prefix": "/admin"},
+          {"paths": ["/staff"], "strip": "/staff", "prefix": "/internal", **basic()}, {"paths": ["/all"], "strip": "/all", **basic()},
+          {"paths": ["/metrics"], "port": PORT + 1, **basic()}, {"paths": ["/shared"], "port": PORT, **basic()})
+    p.routes["web"]["port"] = PORT
+    serve(p, "rules", {}, {"match.path": r"^/reports/\d+$", **basic()}, {"paths": ["/notes"], "match.method": "POST", **basic()},
+          {"paths": ["/api"], "strip": "/api"})
+    serve(p, "closed", basic(), {"paths": ["/feed"], "strip": "/feed"}, {"paths": ["/admin"], **basic(), "auth.basic": "admins"})
+    p.apply()
+
+    for path in ("/Admin", "/ADMIN/users", "/%41dmin", "//Admin", "/x/../Admin", "/Admin;x/y", "/adm%C4%B1n", "/api/admin", "/api/Admin/users", "/api//admin",
+                 "/api/%61dmin", "/api/admin/PUBLIC", "/old/users-admin", "/in/users", "/internal/x", "/api/internal", "/Shared"):
+        assert p.ask("web.test", path).status == 400, path
+    for path in ("/", "/Admins", "/x/Admin", "/a%20b", "/x/../y", "/.well-known/x", "/admin/public/a%2Fb", "/api/admin/public", "/api/orders", "/old/a-b",
+                 "/api/metrics", "/api/staff", "/All"):
+        assert p.ask("web.test", path).status == 200, path
+    assert [p.ask("web.test", "/admin/users", *headers).status for headers in ([], [login()])] == [401, 200]
+
+    assert [p.ask("rules.test", path).status for path in ("/reports/7", "/Reports/7", "/api/reports/7", "/Reports/x", "/Notes")] == [401, 400, 400, 200, 200]
+    assert [p.connect("rules.test").ask(path, body=b"x").status for path in ("/notes", "/Notes", "/api/notes", "/x")] == [401, 400, 400, 200]
+    assert [p.ask("closed.test", path).status for path in ("/feed/x", "/feed/admin")] == [200, 400]
+    assert [p.ask("closed.test", path, login()).status for path in ("/x", "/admin", "/Admin")] == [200, 200, 400]
+
+
 class Pages(Handler):
     """The path is the media type. The header Chunk asks for an answer without a length, with so many bytes."""
 

@@ -58,6 +58,12 @@ static void put_choice(struct buf *out, const struct door_choice *c)
 	if (!c->valid)
 		return;
 
+	for (size_t i = 0; c->with_hosts && i < c->route->hosts.n; i++) {
+		const char *host = c->route->hosts.v[i];
+		if (host && door_host_is_valid(host))
+			buf_printf(out, "name||%s\n", host);
+	}
+
 	LIST_EACH(&c->route->options, const struct str_pair, p)
 		if (starts_with(p->key, DOOR_MATCH))
 			put_rule(out, p->key + strlen(DOOR_MATCH), p->value);
@@ -69,36 +75,42 @@ static void put_choice(struct buf *out, const struct door_choice *c)
 	}
 }
 
-static void put_list(struct map *entries, const char *host, const struct buf *text)
-{
-	char mark[DOOR_MARK_MAX];
-	door_mark(text->data, text->len, mark);
-
-	struct rd rest = rd_of(text->data, text->len);
-	struct rd line;
-	for (size_t number = 0; door_next_line(&rest, &line); number++) {
-		CLEAN_FREE char *key = xasprintf("=choice/%s/%zu/", mark, number);
-		free(map_put(entries, key, xstrndup((const char *)line.p, rd_left(&line))));
-	}
-
-	CLEAN_FREE char *host_key = xasprintf("%s/", host);
-	free(map_put(entries, host_key, xasprintf(DOOR_CHOOSE "%s|%s|none", host, mark)));
-}
-
-void door_choices_put(struct door_choices *c, const char *host, struct map *entries)
+void door_choices_put_list(struct door_choices *c, struct map *entries, char mark[DOOR_MARK_MAX])
 {
 	if (c->all.len)
 		qsort(c->all.data, c->all.len, sizeof(*c->all.data), by_rank);
 
 	CLEAN_BUF struct buf text = { 0 };
-	VEC_EACH(&c->all, struct door_choice, choice) {
+	VEC_EACH(&c->all, const struct door_choice, choice)
 		put_choice(&text, choice);
+	buf_puts(&text, "end\n");
+	door_mark(text.data, text.len, mark);
+
+	struct rd rest = rd_of(text.data, text.len);
+	struct rd line;
+	for (size_t number = 0; door_next_line(&rest, &line); number++) {
+		CLEAN_FREE char *key = xasprintf("=choice/%s/%zu/", mark, number);
+		free(map_put(entries, key, xstrndup((const char *)line.p, rd_left(&line))));
+	}
+}
+
+void door_choices_fini(struct door_choices *c)
+{
+	VEC_EACH(&c->all, struct door_choice, choice) {
 		free(choice->target);
 		free(choice->rank);
 	}
-	buf_puts(&text, "end\n");
-	put_list(entries, host, &text);
-
 	vec_fini(&c->all);
+}
+
+void door_choices_put(struct door_choices *c, const char *host, struct map *entries)
+{
+	char mark[DOOR_MARK_MAX];
+	door_choices_put_list(c, entries, mark);
+
+	CLEAN_FREE char *host_key = xasprintf("%s/", host);
+	free(map_put(entries, host_key, xasprintf(DOOR_CHOOSE "%s|%s|none", host, mark)));
+
+	door_choices_fini(c);
 	free(c);
 }

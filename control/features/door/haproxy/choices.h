@@ -16,9 +16,10 @@
 struct door_choice {
 	const struct door_route *route;
 	const char *path;
-	char *target; /* The form is FLAGS|SERVICE|BACKEND. */
-	char *rank;   /* The text comes from route_rank. */
-	bool valid;   /* The route has passed door_options_check and door_choices_rules_valid. */
+	char *target;    /* The form is FLAGS|SERVICE|BACKEND. */
+	char *rank;      /* The text comes from route_rank. */
+	bool valid;      /* The route has passed door_options_check and door_choices_rules_valid. */
+	bool with_hosts; /* The list has a line "name||HOST" for each host of the route. */
 };
 struct door_choices {
 	struct VEC(struct door_choice) all;
@@ -30,3 +31,6 @@ bool door_choices_needed(const struct door_route *r);
 bool door_choices_rules_valid(const struct door_route *r);
 /* Adds the keys to entries, and frees c. */
 void door_choices_put(struct door_choices *c, const char *host, struct map *entries);
+/* Sorts the list, and adds only its own keys. */
+void door_choices_put_list(struct door_choices *c, struct map *entries, char mark[DOOR_MARK_MAX]);
+void door_choices_fini(struct door_choices *c);

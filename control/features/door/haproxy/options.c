@@ -8,6 +8,7 @@
 #include "base/os/clock.h"
 #include "base/spec/routes/htpasswd.h"
 #include "base/spec/routes/options.h"
+#include "control/features/door/haproxy/detours.h"
 #include "control/features/door/haproxy/handshakes.h"
 #include "control/features/door/haproxy/layout.h"
 #include "control/features/door/routes/rank.h"
@@ -540,6 +541,7 @@ void door_options_plan(const struct door_options_ctx *o, struct buf *out)
 	put_strip(o, out);
 	put_rewrites(o, out);
 	put_traversal_check(o, out);
+	door_detours_plan(o, out);
 	put_headers(o, out);
 
 	put_compression(o, out);

@@ -225,11 +225,14 @@ local function parsed(txn, parse, subject)
 	return #subject > 512 and allowed(txn, parse, subject) or parse(subject)
 end
 
+-- Decodes a path as far as any server does.
+local function decode(path) return (unescape(unescape(path:gsub('#', ';'))):gsub('\\', '/'):gsub('\0', ';')) end
+
 -- The ways in which servers read a path.
 local function readings(path)
 	if path:sub(1, 1) ~= '/' then ambiguous() end
 	if not path:find('[%%;#\\]') and not path:find('/[/.]') then return { path } end
-	local decoded = unescape(unescape(path:gsub('#', ';'))):gsub('\\', '/'):gsub('\0', ';')
+	local decoded = decode(path)
 	local segments, last = {}, ''
 	for name in decoded:gmatch('/([^/;]*)') do
 		if name == '..' then ambiguous() end
@@ -249,7 +252,7 @@ function holds.method(txn, list) return set_of(list)[txn.sf:method()] end
 holds['not'] = function(txn, pattern) return not holds.path(txn, pattern) end
 
 function holds.path(txn, pattern)
-	txn.readings = txn.readings or parsed(txn, readings, txn.sf:path())
+	txn.readings = txn.readings or parsed(txn, readings, txn.asked or txn.sf:path())
 	local matches = 0
 	for _, path in ipairs(txn.readings) do
 		if find(txn, pattern, path) then matches = matches + 1 end
@@ -289,17 +292,20 @@ local choices = cached(function(mark)
 		local kind, first, rest = line:match('^(.-)|(.-)|(.*)')
 		if kind == 'route' then
 			local flags, target = rest:match('^(.-|)(.*)')
-			list[#list + 1] = { prefix = text(first), flags = flags, target = '|' .. target }
+			list[#list + 1] = { prefix = text(first), flags = flags, target = '|' .. target, names = {} }
+		elseif kind == 'name' then
+			list[#list].names[rest] = true
 		else
 			table.insert(list[#list], { holds = holds[kind], name = text(first), value = text(rest) })
 		end
 	end
 end)
 
-local function takes(txn, route, path)
+local function takes(txn, route, path, any_case)
 	if path:sub(1, #route.prefix) ~= route.prefix then return false end
 	for _, rule in ipairs(route) do
-		if not rule.holds(txn, rule.value, rule.name) then return false end
+		local value = any_case and rule.holds == holds.path and '(?i:' .. rule.value .. ')' or rule.value
+		if not rule.holds(txn, value, rule.name) then return false end
 	end
 	return true
 end
@@ -317,6 +323,57 @@ end
 action('choose', 0, function(txn)
 	local match = choose(txn, txn:get_var('txn.match'), txn.sf:path() .. '/')
 	if match then txn:set_var('txn.match', match) else txn:unset_var('txn.match') end
+end)
+
+---- detours to a protected path (detours.h)
+
+-- Some servers compare in Unicode, where these letters are another case of i, k and s.
+local FOLDED = { ['\u{130}'] = 'i', ['\u{131}'] = 'i', ['\u{212A}'] = 'k', ['\u{17F}'] = 's' }
+local function folded(path) return (decode(path):lower():gsub('[\xC2-\xEF][\x80-\xBF]+', FOLDED)) end
+local function climbs(path) return path:find('/%.%.[/;]') end
+
+-- Could a server read a folded path as one below the prefix? After "..", parameters or a first "//", any segment may be left out.
+local function may_reach(path, prefix)
+	local skips, rest = climbs(path) or path:find('^//'), prefix:sub(2)
+	for name, parameters in path:gmatch('([^/;]*)([^/]*)/') do
+		if rest:sub(1, #name + 1) == name .. '/' then
+			rest = rest:sub(#name + 2)
+		elseif name ~= '' and name ~= '.' and not skips then
+			break
+		end
+		skips = skips or parameters ~= ''
+	end
+	return rest == ''
+end
+
+-- Would the protected route get the request, if the client had asked that route for the task's path?
+local function is_detour(txn, list, protected, name, path, reading)
+	local at_task = protected.target:sub(2):lower()
+	if not may_reach(reading, at_task) then return false end
+	if (path .. '/'):sub(1, #at_task):lower() ~= at_task then return true end
+
+	local asked = protected.prefix:sub(1, -2) .. path:sub(#at_task)
+	txn.asked, txn.readings = asked == '' and '/' or asked, nil
+	for _, route in ipairs(list) do
+		local protects = route.flags == 'protected|'
+		local counts = route.names[name] and (protects or not climbs(reading))
+		if counts and takes(txn, route, asked .. '/', protects) then return protects end
+		if route == protected then return false end
+	end
+end
+
+-- txn.name differs from the host if a wildcard has matched.
+action('detour', 1, function(txn, mark)
+	local list, path = choices(mark), txn.sf:path()
+	local host, matched = txn:get_var('txn.host'), txn:get_var('txn.name')
+	if path:sub(1, 1) ~= '/' and txn.sf:url() ~= '*' then ambiguous() end
+	local reading = allowed(txn, folded, path .. '/')
+	for _, route in ipairs(list) do
+		local name = route.names[host] and host or matched
+		if route.flags == 'protected|' and route.names[name] and is_detour(txn, list, route, name, path, reading) then
+			answer(400, 'This path leads to one that another route protects.')
+		end
+	end
 end)
 
 ---- basic authentication

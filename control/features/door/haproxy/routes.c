@@ -347,16 +347,6 @@ static void put_guard(struct build *b, const char *host, const char *stem)
 		*LIST_ADD(&b->w->guards) = (struct str_pair){ xstrdup(host), xasprintf("%s.h2c", stem) };
 }
 
-static char *rank_of(const struct build *b, const char *path)
-{
-	const struct door_route *r = b->route;
-	size_t variant = 0;
-	if (r->base_path && b->service->routes.n)
-		variant = (size_t)(r - b->service->routes.v);
-
-	return route_rank(&r->options, r->base_path ?: path, r->service.s, route_number(b->service, r), variant);
-}
-
 static void add_choice(const struct build *b, struct door_choices *choices, const char *path,
                        const struct destination *to)
 {
@@ -364,7 +354,7 @@ static void add_choice(const struct build *b, struct door_choices *choices, cons
 		.route = b->route,
 		.path = path,
 		.target = xasprintf("%s," DOOR_FLAG_PATH "|%s|%s", to->flags, b->id, to->stem),
-		.rank = rank_of(b, path),
+		.rank = route_rank_of(b->service, b->route, path),
 		.valid = b->options_valid,
 	};
 	vec_push(&choices->all, choice);

@@ -20,7 +20,7 @@
  *   =share/SERVICE/NUMBER        BACKEND, for a number below DOOR_SHARES
  *   =range/SERVICE/ADDRESS       RULE|BACKEND; the lowest rule decides, and BACKEND "-" leaves it to the shares
  *   =header/SERVICE/NAME/VALUE/  the same; also =cookie
- *   =choice/...                  control/features/door/haproxy/choices.h
+ *   =choice/...                  control/features/door/haproxy/choices.h and detours.h
  *   =user/USERS/NAME/            known|HASH|USERLIST, for basic authentication; USERS is a mark
  *   =internal/IP/PORT/           FLAGS|-|SERVICE|BACKEND, for a virtual IP as text; looked up exactly
  *   =caller/NUMBER/              "@NAME" of the service of this node's task whose address ends so, or "@-"

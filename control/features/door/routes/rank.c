@@ -65,3 +65,12 @@ size_t route_number(const struct door_route *service, const struct door_route *r
 	}
 	return number;
 }
+
+char *route_rank_of(const struct door_route *service, const struct door_route *r, const char *path)
+{
+	size_t variant = 0;
+	if (r->base_path && service->routes.n)
+		variant = (size_t)(r - service->routes.v);
+
+	return route_rank(&r->options, r->base_path ?: path, r->service.s, route_number(service, r), variant);
+}

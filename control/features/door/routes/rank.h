@@ -13,3 +13,5 @@ char *route_rank(const struct str_map *options, const char *path, const char *se
 bool route_outranks_paths(const struct str_map *options);
 /* Returns the index of a route in its service. A variant has that of its route. */
 size_t route_number(const struct door_route *service, const struct door_route *r);
+/* Returns route_rank for one path of a route that a node has got. */
+char *route_rank_of(const struct door_route *service, const struct door_route *r, const char *path);
