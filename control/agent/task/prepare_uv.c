@@ -15,6 +15,7 @@
 #include "control/agent/volume/binds.h"
 #include "control/agent/volume/volume_mount.h"
 #include "control/blocking/fstab.h"
+#include "control/model/container/host_config.h"
 #include "control/model/container/shipped.h"
 #include "control/model/labels/pod.h"
 #include "control/model/volumes/volumes.h"
@@ -172,6 +173,14 @@ static void list_sources(const struct md_task *t, struct prep *p)
 			strs_add_once(&p->shipped_files, one.folder);
 }
 
+static void note_exposed_ports(struct atask *t)
+{
+	const struct image *im = atask_image(t);
+	strs_clear(&t->rec.task.status.exposed);
+	if (im && !md_task_standalone(&t->rec.task))
+		md_exposed_ports(&t->rec.task, &im->config.exposed, &t->rec.task.status.exposed);
+}
+
 static void on_files(struct preparation *pr)
 {
 	struct atask *t = pr->t;
@@ -185,6 +194,7 @@ static void on_files(struct preparation *pr)
 		strs_add_all(&t->rec.task.status.folders, &pr->p.folders);
 		strs_add_all(&t->rec.task.status.files, &pr->p.files);
 	}
+	note_exposed_ports(t);
 	if (t->rec.task.status.state < MD_TASK_READY && !runs_again)
 		agent_emit(t, "create", NULL, NULL);
 	volumes_made(t->a, &pr->p.volumes);

@@ -188,6 +188,8 @@ static void write_status(const struct pending_status *p, struct store_tx *tx)
 	struct md_task *e = store_tx_edit(tx, STORE_TASK, p->task.s);
 	sch_replace(&md_task_status_schema, &e->status, &p->status);
 	free(TAKE(e->status.parts)); /* Only the leader writes them. */
+	if (store_level(store_tx_base(tx)) < STORE_LEVEL_DATA)
+		strs_clear(&e->status.exposed);
 	if (md_task_ended(e))
 		former_keep(tx, e);
 	fill_host_ports(e);

@@ -64,6 +64,7 @@ struct md_task_status {
 	struct str_map anonymous;         /* internal: path in the container -> name, of its anonymous volumes */
 	struct str_list folders;          /* internal: the sources of its bind mounts for data that it found empty */
 	struct str_list files;            /* internal: the sources of its bind mounts that are no directories */
+	struct str_list exposed;          /* internal: "80/tcp", the ports that its image exposes */
 	SCH_LIST(struct md_port) listens; /* internal: protocol and target of the ports that it listens on */
 	/* Internal, behind the front door: the TCP ports of its ingress address, like silent, or "none". NULL: not known. */
 	char *ingress_ports;

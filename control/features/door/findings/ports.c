@@ -49,13 +49,14 @@ static struct finding *tell_http_port(struct inquiry *q, const struct md_task *t
 	const struct why_socket *local = port ? why_loopback_socket(facts, MD_PROTO_TCP, port) : NULL;
 	const struct why_socket *other = local ? local : first_tcp_socket(facts, calls);
 
-	/* The task listens, but other routes may have claimed all its ports. */
-	if (!port && !other && t->status.listens.n) {
+	/* The task listens, but other routes may have claimed all its ports, or its image may expose others. */
+	bool several = listens_on_several(t, calls);
+	if (!port && t->status.listens.n && (!other || (t->status.exposed.n && !several))) {
 		CLEAN_FREE char *unreached = route_task_unreached(q->s, q->service, t);
 		if (unreached)
 			return tell_unknown_port(q, t, unreached);
 	}
-	if (!port && listens_on_several(t, calls))
+	if (!port && several)
 		return tell_unknown_port(
 			q, t, "the program listens on several ports, and no label names the one for requests");
 

@@ -2,6 +2,7 @@
 #include "control/features/door/routes/port.h"
 
 #include <netinet/in.h>
+#include <stdio.h>
 
 #include "base/spec/routes/further.h"
 #include "control/model/objects/service.h"
@@ -97,6 +98,17 @@ static uint32_t guessed_port(const struct md_task *t, const struct route_calls *
 	return candidates == 1 ? port : 0;
 }
 
+/*
+ * A program may have other ports than its image exposes, such as one for its management. The port of the task before it
+ * stays in use, so that a restart takes no name away.
+ */
+static bool may_guess(const struct md_task *t, uint32_t port)
+{
+	char text[sizeof("4294967295/tcp")];
+	snprintf(text, sizeof(text), "%u/tcp", port);
+	return !t->status.exposed.n || strs_has(&t->status.exposed, text) || port == t->earlier_http_port;
+}
+
 static uint32_t usual_port(const struct str_map *labels)
 {
 	bool passthrough = streq(smap_get(labels, MD_LABEL_HTTP_TLS), door_tls_names.names[DOOR_TLS_PASSTHROUGH]);
@@ -113,7 +125,7 @@ uint32_t route_task_port(const struct store *s, const struct md_service *svc, co
 	CLEAN_VEC struct route_calls calls = { 0 };
 	route_calls_of(s, svc, task_labels, &calls);
 	port = guessed_port(t, &calls, usual_port(&svc->spec.labels));
-	if (port)
+	if (port && may_guess(t, port))
 		return port;
 
 	return md_http_port(&svc->spec.labels);
@@ -199,8 +211,14 @@ static const struct route_call *claim_on_all_ports(const struct md_task *t, cons
 	return claim;
 }
 
-static char *why_no_guess(const struct md_task *t, const struct route_calls *calls)
+static char *why_no_guess(const struct md_service *svc, const struct md_task *t, const struct route_calls *calls)
 {
+	uint32_t unexposed = guessed_port(t, calls, usual_port(&svc->spec.labels));
+	if (unexposed)
+		return xasprintf("the front door does not guess its port %u, which its image does not expose; "
+		                 "set " MD_LABEL_HTTP_PORT,
+		                 unexposed);
+
 	const struct route_call *claim = claim_on_all_ports(t, calls);
 	if (!claim)
 		return xstrdup("the front door does not know which of its ports to call; set " MD_LABEL_HTTP_PORT);
@@ -237,7 +255,7 @@ char *route_task_unreached(const struct store *s, const struct md_service *svc, 
 		if (has_no_port)
 			return xstrdup("it has no port that the front door can reach; it must listen on 0.0.0.0");
 		if (!port)
-			return why_no_guess(t, &calls);
+			return why_no_guess(svc, t, &calls);
 		if (c->by == svc)
 			return xasprintf("the front door calls port %u, but it listens on %.200s", port, open_ports);
 		return xasprintf("the front door calls port %u for %s, but it listens on %.200s", port,

@@ -12,7 +12,7 @@ void route_task_calls(const struct store *s, const struct md_service *svc, const
 /*
  * Returns the port of mesh.http.port. Without one, it returns the first of these that the task listens on and no other
  * route claims: 80 (443 if TLS is passed through), that of the task before it, its only TCP port. Returns 0 if there
- * is no such port.
+ * is no such port, or if the image exposes only others and the task before it did not have it.
  */
 uint32_t route_task_port(const struct store *s, const struct md_service *svc, const struct md_task *t);
 /* Returns the port of the label, or else that of the newest task that had one, or else 0. */

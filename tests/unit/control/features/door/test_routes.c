@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Routes from a request to a node's state: admission, orchestrator and dispatcher over one store. */
 #include "control/features/door/earlier.h"
+#include "control/features/door/routes/port.h"
 #include "control/features/door/x509/authority.h"
 #include "control/model/objects/network.h"
 #include "tests/unit/control/features/door/routes_world.h"
@@ -159,6 +160,38 @@ static void an_update_completes_only_with_tasks_that_the_door_reaches(void **)
 	REFUSED(release("mesh.http.routes.api.host=api.test mesh.http.routes.api.port=82", "81/tcp", 81, 0),
 	        "calls port 82");
 	assert_string_equal(release("", "81-82/tcp", 81, 82), "update completed");
+}
+
+static void exposes(const char *port)
+{
+	WORLD_EDIT(&w, STORE_TASK, newest(&w, "shop")->meta.id, struct md_task, t, strs_add(&t->status.exposed, port));
+}
+
+static void only_an_exposed_port_is_guessed(void **)
+{
+	CREATE("shop", SHOP);
+	exposes("8080/tcp");
+	exposes("2019/udp");
+	accepts("2019/tcp", 2019, 0);
+	assert_string_equal(ports("shop"), "0 ");
+	CLEAN_FREE char *why = route_task_unreached(w.s, world_service(&w, "shop"), newest(&w, "shop"));
+	REFUSED(why, "port 2019, which its image does not expose");
+
+	accepts("8080/tcp", 8080, 0);
+	assert_string_equal(ports("shop"), "8080 ");
+	accepts("2019/tcp", 2019, 0);
+	UPDATE("shop", "mesh.http.port=2019");
+	assert_string_equal(ports("shop"), "2019 ");
+}
+
+static void a_port_that_got_requests_outlasts_its_task(void **)
+{
+	CREATE("shop", SHOP);
+	accepts("3000/tcp", 3000, 0);
+	assert_string_equal(release("", "3000/tcp", 3000, 0), "update completed");
+	exposes("80/tcp");
+	deliver();
+	assert_string_equal(ports("shop"), "3000 ");
 }
 
 static void dnsrr(struct md_service_spec *s)
@@ -680,6 +713,8 @@ int main(void)
 		TEST(of_several_ports_only_the_usual_one_is_taken),
 		TEST(old_and_new_tasks_of_an_update_keep_their_own_ports),
 		TEST(an_update_completes_only_with_tasks_that_the_door_reaches),
+		TEST(only_an_exposed_port_is_guessed),
+		TEST(a_port_that_got_requests_outlasts_its_task),
 		TEST(other_kinds_of_services),
 		TEST(the_proxy_and_published_ports_exclude_each_other),
 		TEST(services_share_a_name_by_paths),
