@@ -8,6 +8,7 @@
 #include "base/os/io.h"
 #include "base/core/mem.h"
 #include "base/spec/label_places.h"
+#include "control/manager/exposure/protections.h"
 #include "control/model/container/container_values.h"
 #include "control/model/labels/labels.h"
 #include "control/model/log/driver.h"
@@ -141,6 +142,7 @@ static void check_service(struct str_list *faults, const struct md_service_spec 
 	};
 	CLEAN_FREE char *hostname = NULL;
 	check_task(faults, &s->task);
+	protections_list_faults(s, faults);
 	if (s->task.container && !tmpl_expand_str(&v, s->task.container->hostname, &hostname, NULL))
 		check_name(faults, "hostname", hostname);
 }

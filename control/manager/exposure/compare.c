@@ -120,7 +120,7 @@ static bool admits_nobody(const struct way *w)
 /* ---- results ---- */
 
 /* A place with rules says nothing new beside the same one without. */
-static void note(struct openings *out, const struct way *w, const char *reason, const char *place)
+static struct opening *note(struct openings *out, const struct way *w, const char *reason, const char *place)
 {
 	struct opening *o = NULL;
 	VEC_EACH(out, struct opening, other)
@@ -132,14 +132,18 @@ static void note(struct openings *out, const struct way *w, const char *reason, 
 	CLEAN_FREE char *bare = xstrndup(place, strcspn(place, " "));
 	if (!strs_has(&o->places, bare))
 		strs_add_once(&o->places, place);
+	return o;
 }
 
 static void note_losses(struct openings *out, const struct way *was, const struct way *is, const char *place)
 {
 	CLEAN_STRS struct str_list losses = { 0 };
 	list_losses(was, is, &losses);
-	for (size_t i = 0; i < losses.n; i++)
-		note(out, is, losses.v[i], place);
+	for (size_t i = 0; i < losses.n; i++) {
+		struct opening *o = note(out, is, losses.v[i], place);
+		if (is->path || starts_with(is->key, WAY_PORT))
+			o->loses_guard = true;
+	}
 }
 
 static void note_new(struct openings *out, const struct way *w, const char *place)
@@ -357,12 +361,13 @@ static bool is_nothing_new(const struct exposure *before, const struct way *is, 
 	return rewritten || !existed;
 }
 
-/* A route is chosen before its path changes, so a changed path may be that of a route with more guards. */
+/* The proxy refuses a changed path that another route protects, unless that route protects all paths. */
 static void compare_rewrites(const struct exposure *before, const struct exposure *after, const struct way *is,
                              struct openings *out)
 {
 	LIST_EACH(&after->ways, const struct way, w) {
-		if (!w->path || !w->hosts.n || !same_target(w, is) || !is_wider(w, is) || is_nothing_new(before, is, w))
+		if (!streq(w->path, "/") || !w->hosts.n || !same_target(w, is) || !is_wider(w, is) ||
+		    is_nothing_new(before, is, w))
 			continue;
 		CLEAN_FREE char *reason = xasprintf(
 					"the paths that it changes below %s may get past the protections of", is->path),

@@ -11,6 +11,7 @@ struct opening {
 	const struct md_service *service; /* borrowed from the later store */
 	char *reason;                     /* "auth.basic no longer applies to" */
 	struct str_list places;           /* "shop.example.com/admin" */
+	bool loses_guard;                 /* A route or a published port has lost a guard, or one allows more. */
 };
 struct openings VEC(struct opening);
 

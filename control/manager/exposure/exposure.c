@@ -89,7 +89,7 @@ static void add_port(const struct md_service *svc, const struct md_labels *l, co
 	const char *protocol = md_protocol_names.names[p->protocol];
 	struct way *w = LIST_ADD(&out->ways);
 	w->service = target;
-	w->key = xasprintf("port %u/%s", p->target, protocol);
+	w->key = xasprintf(WAY_PORT "%u/%s", p->target, protocol);
 	w->place = p->published ? xasprintf("the published port %u/%s", p->published, protocol)
 	                        : xasprintf("a published port for %u/%s", p->target, protocol);
 	if (p->mode != MD_PUBLISH_HOST)

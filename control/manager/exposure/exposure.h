@@ -23,6 +23,8 @@ struct guard {
 	SCH_LIST(struct admitted) admits;
 };
 
+#define WAY_PORT "port " /* The key of a published port begins with this. */
+
 /* A published port, a network, one path of a route, or a service's way out. A client must pass all its guards. */
 struct way {
 	const struct md_service *service; /* whose tasks it leads to */

@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "control/manager/exposure/protections.h"
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/tasks/lost.h"
@@ -84,14 +85,22 @@ static void pause_update(struct reconcile *rec, const char *task, const char *ca
 
 static void roll_back(struct reconcile *rec, const char *task, const char *cause)
 {
+	CLEAN_FREE char *loss = NULL;
+	struct md_service_spec *before = protections_rollback_spec(rec->orch->s, rec->svc, &loss);
+	if (!before) {
+		CLEAN_FREE char *both = xasprintf("%s; a rollback would open the service: %s", cause, loss);
+		pause_update(rec, task, both);
+		return;
+	}
+
 	CLEAN_FREE char *text = xasprintf("update rolled back due to %s", cause);
 	struct md_update_status *u = edit_status(rec, MD_UPDATE_ROLLBACK_STARTED, text);
 	mesh_id_set(u->failed_task.s, task);
 	u->started_at = rec->orch->now;
 	u->completed_at = 0;
 	struct md_service *s = orch_edit_service(rec->orch, rec->svc->meta.id);
-	md_history_keep(s, s->previous_spec, rec->orch->now);
-	struct md_service_spec *before = TAKE(s->previous_spec);
+	md_history_keep(s, before, rec->orch->now);
+	sch_free(&md_service_spec_schema, TAKE(s->previous_spec));
 	sch_clear(&md_service_spec_schema, &s->spec);
 	s->spec = *before;
 	free(before);

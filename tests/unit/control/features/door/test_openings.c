@@ -124,8 +124,99 @@ static void a_changed_path_may_get_past_a_protection(void **)
 	UPDATE("shop", SHOP R "other.strip=/other" R "admin.prefix=/staff");
 	OPENED("");
 	UPDATE("shop", SHOP H "strip=/v1");
-	OPENED("shop: the paths that it changes below / may get past the protections of shop.test/admin");
+	OPENED(""); /* The proxy refuses /v1/admin. */
+	UPDATE("shop", SHOP H "auth.basic=staff" R "feed.path=/feed" R "feed.auth.basic=none");
+	buf_clear(&events);
+	UPDATE("shop", SHOP R "feed.strip=/feed");
+	OPENED("shop: the paths that it changes below /feed may get past the protections of shop.test");
 	UPDATE("shop", SHOP H "compress=true");
+	OPENED("");
+}
+
+static void login_on_containers(struct md_service_spec *s)
+{
+	smap_set(&s->task.container->labels, "mesh.http.auth.basic", "staff");
+}
+
+static void join_back(struct md_service_spec *s)
+{
+	LIST_ADD(&s->task.networks)->target = xstrdup("back");
+}
+
+static void a_protection_that_cannot_work_is_refused(void **)
+{
+	REFUSED(try_create("shop", SHOP, login_on_containers), "deploy.labels");
+	DONE(try_create("both", "mesh.http.host=both.test" H "auth.basic=staff", login_on_containers));
+	REFUSED(try_update("both", "mesh.http.auth.basic", NULL), "deploy.labels");
+
+	REFUSED(try_create("shop", SHOP ADMIN " :8080", NULL), "if not, name the other port");
+	REFUSED(try_create("shop", SHOP ADMIN H "port=80 :8080", NULL), "leads past the protection");
+	REFUSED(try_create("shop", SHOP H "sources=192.0.2.0/24" H "port=80 :8080", NULL), "leads past");
+	CREATE("shop", SHOP ADMIN H "port=81 :8080");
+	REFUSED(try_update("shop", "mesh.http.routes.admin.port=80", NULL), "leads past");
+	UPDATE("shop", "mesh.http.port=80 mesh.publish.sources=192.0.2.0/24");
+	REFUSED(try_update("shop", "mesh.publish.sources=0.0.0.0/0", NULL), "leads past");
+	UPDATE("shop", "mesh.publish.sources mesh.publish.ports=127.0.0.1:8080:80");
+	add_network("back", "allow");
+	set_scale(&w, "shop", 0);
+	run();
+	DONE(try_update("shop", "mesh.publish.ports mesh.allow.from=192.0.2.0/24", join_back));
+	REFUSED(try_update("shop", "mesh.allow.from=outside", NULL), "leads past");
+}
+
+static void a_stored_service_with_such_a_protection_can_be_updated(void **)
+{
+	CREATE("shop", SHOP " :8080");
+	WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "shop")->meta.id, struct md_service, svc, {
+		apply_words(&svc->spec, SHOP ADMIN);
+		login_on_containers(&svc->spec);
+	});
+	UPDATE("shop", "mesh.http.compress=true");
+	assert_non_null(route("shop"));
+}
+
+static void next_image(struct md_service_spec *s)
+{
+	str_set(&s->task.container->image, "bb:2");
+	if (!s->update)
+		s->update = sch_new(&md_update_config_schema);
+	s->update->failure_action = MD_FAILURE_ROLLBACK;
+}
+
+/* Updates shop to an image whose task fails, and returns the service afterwards. */
+static const struct md_service *fail_update(const char *words)
+{
+	listens("shop", 80, 0);
+	assert_string_equal(try_update("shop", words, next_image), "");
+	world_run_for(&w, NS_PER_SEC);
+	WORLD_EDIT(&w, STORE_TASK, newest(&w, "shop")->meta.id, struct md_task, t, t->status.state = MD_TASK_FAILED);
+	buf_clear(&events);
+	run();
+	return world_service(&w, "shop");
+}
+
+static void an_automatic_rollback_keeps_the_protections(void **)
+{
+	CREATE("shop", SHOP H "auth.basic=all" R "feed.path=/feed" R "feed.auth.basic=none");
+	const struct md_service *svc =
+		fail_update("mesh.http.routes.feed.auth.basic" ADMIN H "auth.basic=staff" H "compress=true");
+	assert_string_equal(svc->spec.task.container->image, "bb:1");
+	assert_null(smap_get(&svc->spec.labels, "mesh.http.compress"));
+	assert_null(smap_get(&svc->spec.labels, "mesh.http.routes.feed.auth.basic"));
+	assert_string_equal(smap_get(&svc->spec.labels, "mesh.http.auth.basic"), "staff");
+	assert_string_equal(smap_get(&svc->spec.labels, "mesh.http.routes.admin.path"), "/admin");
+	OPENED("");
+
+	svc = fail_update("mesh.http.auth.basic");
+	assert_string_equal(smap_get(&svc->spec.labels, "mesh.http.auth.basic"), "staff");
+}
+
+static void an_update_pauses_if_its_rollback_would_lead_past_a_protection(void **)
+{
+	CREATE("shop", SHOP " :8080");
+	const struct md_service *svc = fail_update(":" ADMIN);
+	assert_int_equal(svc->update_status->state, MD_UPDATE_PAUSED);
+	assert_non_null(strstr(svc->update_status->message, "a rollback would open the service: port 80"));
 	OPENED("");
 }
 
@@ -304,6 +395,10 @@ int main(void)
 		TEST(a_route_gets_the_protections_of_those_that_it_overtakes),
 		TEST(client_certificates_are_a_protection_too),
 		TEST(a_changed_path_may_get_past_a_protection),
+		TEST(a_protection_that_cannot_work_is_refused),
+		TEST(a_stored_service_with_such_a_protection_can_be_updated),
+		TEST(an_automatic_rollback_keeps_the_protections),
+		TEST(an_update_pauses_if_its_rollback_would_lead_past_a_protection),
 		TEST(the_nearest_route_decides_each_protection),
 		TEST(another_service_gets_the_protections_of_longer_paths),
 		TEST(many_overlapping_rules_give_few_variants_and_no_gap),
