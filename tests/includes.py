@@ -21,7 +21,7 @@ def meshd(*folders: str) -> list[str]:
     """All that is below the daemon but the features, and these of its folders."""
     others = [f"control/{d}/" for d in os.listdir(os.path.join(ROOT, "control")) if d not in ("meshd", "features")]
     return ["base/", "dataplane/dp.h", "dataplane/state/state.h", "dataplane/state/listener.h", "dataplane/parts/firewall/tracer.h",
-            "dataplane/report/refusals.h", "dataplane/state/outcomes.h", *others, *(f"control/meshd/{f}" for f in folders)]
+            "dataplane/report/chain.h", "dataplane/report/refusals.h", "dataplane/state/outcomes.h", *others, *(f"control/meshd/{f}" for f in folders)]
 
 
 # Each folder of control/api may include those before it; "" is the router.
@@ -51,7 +51,8 @@ PARTS = sorted(e.name for e in os.scandir(os.path.join(ROOT, "dataplane/parts"))
 PART_HEADERS = ["dataplane/parts/part.h", *(f"dataplane/parts/{name}/part.h" for name in PARTS)]
 PARTS_MORE = {"addresses": ["parts/nat/hello.h"], "egress": ["drivers/nft/rules.h"], "fastpath": ["drivers/nft/fast.h"],
               "firewall": ["parts/nat/hello.h"], "refusals": ["drivers/ebpf/refusals.h"], "grants": ["drivers/ebpf/grants.h"],
-              "outcomes": ["drivers/ebpf/handshakes.h"], "segments": ["drivers/ebpf/tasks.h"], "shortcut": ["drivers/ebpf/shortcuts.h"]}
+              "outcomes": ["drivers/ebpf/handshakes.h"], "segments": ["drivers/ebpf/tasks.h"], "shortcut": ["drivers/ebpf/shortcuts.h"],
+              "uplinks": ["drivers/ebpf/chain.h"]}
 
 
 def below(layer: str) -> list[str]:

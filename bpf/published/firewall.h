@@ -4,7 +4,8 @@
  *       first packet of a flow is left to the stack, which forwards it through the rules to a veth pair of ours.
  *       from_uplink runs at the pair's other end, and notes the flow in "admitted".
  * TCP:  a packet in the middle of an unknown flow has the flags of a SYN on that way, so the rules answer whether its
- *       client may connect. Its own flags travel in tc_index.
+ *       client may connect. Its own flags travel in tc_index. A tc filter of other software that accepts the packet
+ *       overwrites that; then the acknowledgement number tells such a packet from a SYN.
  */
 #pragma once
 
@@ -50,12 +51,32 @@ static __always_inline bool is_tagged(const struct __sk_buff *skb)
 	return (skb->tc_index & 0xff00) == TC_INDEX_TAG;
 }
 
+static __always_inline __be32 ack_number(struct __sk_buff *skb, const struct packet *p)
+{
+	const struct tcphdr *tcp = data_of(skb) + L4_OFF(p);
+
+	return p->proto != IPPROTO_TCP || (void *)(tcp + 1) > end_of(skb) ? 0 : tcp->ack_seq;
+}
+
+/* The acknowledgement number of a SYN has no meaning, and few clients set it. 0 or -errno. */
+static __always_inline int clear_ack_number(struct __sk_buff *skb, const struct packet *p)
+{
+	struct tcphdr *tcp = data_of(skb) + L4_OFF(p);
+
+	if (p->proto != IPPROTO_TCP || (void *)(tcp + 1) > end_of(skb) || !tcp->ack_seq)
+		return 0;
+	__be32 old = tcp->ack_seq;
+
+	tcp->ack_seq = 0;
+	return (int)bpf_l4_csum_replace(skb, L4_OFF(p) + offsetof(struct tcphdr, check), old, 0, sizeof(old));
+}
+
 static __always_inline int to_firewall(struct __sk_buff *skb, const struct abi_runtime *rt, struct packet *p,
                                        __be16 port)
 {
 	if (!is_tagged(skb)) {
 		skb->tc_index = TC_INDEX_TAG | p->tcp;
-		if (!is_new(p) && set_tcp_flags(skb, p, TCP_SYN))
+		if (is_new(p) ? clear_ack_number(skb, p) : set_tcp_flags(skb, p, TCP_SYN))
 			return drop(DROP_NAT);
 		event(FIREWALL);
 		/* With br_netfilter a bridge has run PREROUTING, and the stack skips it unless the packet comes in anew. */
@@ -71,6 +92,8 @@ static __always_inline int from_firewall(struct __sk_buff *skb, struct packet *p
 	struct abi_admitted a = { .since_ns = bpf_ktime_get_coarse_ns() };
 
 	if (p->proto == IPPROTO_TCP && is_tagged(skb) && set_tcp_flags(skb, p, (__u8)skb->tc_index))
+		return drop(DROP_NAT);
+	if (!is_tagged(skb) && ack_number(skb, p) && set_tcp_flags(skb, p, TCP_ACK))
 		return drop(DROP_NAT);
 	skb->tc_index = 0;
 	skb->mark = 0;

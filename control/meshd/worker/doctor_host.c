@@ -22,6 +22,7 @@
 #include "control/meshd/worker/tables.h"
 #include "control/model/objects/network.h"
 #include "control/net/ca.h"
+#include "dataplane/report/chain.h"
 
 #define RENEWAL_LATE_NS (900 * NS_PER_SEC)
 #define CRASH_LOOP_RUNS 3
@@ -63,6 +64,27 @@ static bool runs_ebpf(const struct meshd *m)
 	return strncmp(network_driver(m->network), "ebpf", 4) == 0;
 }
 
+static void check_chain(struct findings *out, const char *link, unsigned ifindex)
+{
+	struct dp_chain chain;
+	if (dp_chain_read(ifindex, &chain) || !chain.attached || !*chain.other)
+		return;
+
+	if (chain.first)
+		finding_add(
+			out, FINDING_WARNING, FOUND_LINK, NULL,
+			"if it has to shape or count all packets: meshd --data-plane nft",
+			"%s on %s sees only the first packet of each flow to a published port, and no tunnel packets",
+			chain.other, link);
+	else
+		finding_add(
+			out, FINDING_ERROR, FOUND_LINK, NULL,
+			"give a filter a pref above 1, or: meshd --data-plane nft",
+			"%s on %s runs before meshd's tc program: the packets that it accepts or redirects reach no "
+			"published port",
+			chain.other, link);
+}
+
 /* The programs read packets with an Ethernet header or with none (bpf/published/bare.h). */
 static void check_links(struct doctor_report *r)
 {
@@ -73,6 +95,7 @@ static void check_links(struct doctor_report *r)
 		const struct sockaddr_ll *l = (const void *)a->ifa_addr;
 		if (!l || l->sll_family != AF_PACKET || !(a->ifa_flags & IFF_UP))
 			continue;
+		check_chain(&r->problems, a->ifa_name, (unsigned)l->sll_ifindex);
 		if (l->sll_hatype == ARPHRD_IPGRE || l->sll_hatype == ARPHRD_IP6GRE ||
 		    l->sll_hatype == ARPHRD_INFINIBAND)
 			finding_add(&r->problems, FINDING_WARNING, FOUND_LINK, NULL,

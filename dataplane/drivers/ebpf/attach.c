@@ -8,19 +8,17 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/if_link.h>
+#include <linux/pkt_cls.h>
 #include <net/if.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
 #include <bpf/bpf.h>
 #include <bpf/libbpf.h>
 
+#include "dataplane/drivers/ebpf/chain.h"
 #include "dataplane/drivers/ebpf/internal.h"
-
-/* From linux/bpf.h 6.6; our headers may be older than our kernel. */
-#define TCX_INGRESS ((enum bpf_attach_type)46)
-#define TCX_EGRESS ((enum bpf_attach_type)47)
-enum { FILTER_HANDLE = 0x6d65, FILTER_PRIORITY = 0x6d65 };
 
 static const char *const prog_names[PROG_MAX] = { "uplink", "lo", "vxlan", "task", "wireguard", "xdp" };
 
@@ -41,10 +39,11 @@ static unsigned link_ifindex(int fd)
 static int create_link(const struct ebpf *e, enum ebpf_prog p, unsigned ifindex)
 {
 	LIBBPF_OPTS(bpf_link_create_opts, native, .flags = XDP_FLAGS_DRV_MODE);
+	LIBBPF_OPTS(bpf_link_create_opts, first, .flags = TCX_BEFORE);
 
 	if (p == PROG_XDP)
 		return bpf_link_create(e->prog_fd[p], (int)ifindex, BPF_XDP, &native);
-	return bpf_link_create(e->prog_fd[p], (int)ifindex, p == PROG_LO ? TCX_EGRESS : TCX_INGRESS, NULL);
+	return bpf_link_create(e->prog_fd[p], (int)ifindex, p == PROG_LO ? TCX_EGRESS : TCX_INGRESS, &first);
 }
 
 static int attach_link(struct ebpf *e, enum ebpf_prog p, unsigned ifindex)
@@ -69,11 +68,24 @@ static int attach_link(struct ebpf *e, enum ebpf_prog p, unsigned ifindex)
 	LIBBPF_OPTS(bpf_tc_hook, name, .ifindex = (int)(device),                                                       \
 	            .attach_point = (p) == PROG_LO ? BPF_TC_EGRESS : BPF_TC_INGRESS)
 
-static int attach_clsact(struct ebpf *e, enum ebpf_prog p, unsigned ifindex)
+/* Only on an uplink can our filter have moved, see move_filter(). */
+static uint32_t filter_priority(enum ebpf_prog p, unsigned ifindex)
+{
+	CLEAN_VEC struct tc_filters all = { 0 };
+
+	if (p != PROG_UPLINK || filters_read_ingress(ifindex, &all))
+		return FILTER_PRIORITY;
+	VEC_EACH(&all, const struct tc_filter, f)
+		if (chain_is_ours(f))
+			return f->priority;
+	return FILTER_PRIORITY;
+}
+
+static int set_filter(struct ebpf *e, enum ebpf_prog p, unsigned ifindex, uint32_t priority)
 {
 	TC_HOOK(hook, p, ifindex);
 	LIBBPF_OPTS(bpf_tc_opts, opts, .prog_fd = e->prog_fd[p], .flags = BPF_TC_F_REPLACE, .handle = FILTER_HANDLE,
-	            .priority = FILTER_PRIORITY);
+	            .priority = priority);
 	int rc = bpf_tc_hook_create(&hook);
 
 	if (rc && rc != -EEXIST)
@@ -81,22 +93,32 @@ static int attach_clsact(struct ebpf *e, enum ebpf_prog p, unsigned ifindex)
 	return bpf_tc_attach(&hook, &opts);
 }
 
+static int attach_clsact(struct ebpf *e, enum ebpf_prog p, unsigned ifindex)
+{
+	return set_filter(e, p, ifindex, filter_priority(p, ifindex));
+}
+
 /* The id of the program in our filter on p's side of the device; 0 if there is none. */
 static uint32_t filter_program(enum ebpf_prog p, unsigned ifindex)
 {
 	TC_HOOK(hook, p, ifindex);
-	LIBBPF_OPTS(bpf_tc_opts, opts, .handle = FILTER_HANDLE, .priority = FILTER_PRIORITY);
+	LIBBPF_OPTS(bpf_tc_opts, opts, .handle = FILTER_HANDLE, .priority = filter_priority(p, ifindex));
 
 	return bpf_tc_query(&hook, &opts) ? 0 : opts.prog_id;
 }
 
-static void detach_clsact(enum ebpf_prog p, unsigned ifindex)
+static void remove_filter(enum ebpf_prog p, unsigned ifindex, uint32_t priority)
 {
 	TC_HOOK(hook, p, ifindex);
-	LIBBPF_OPTS(bpf_tc_opts, opts, .handle = FILTER_HANDLE, .priority = FILTER_PRIORITY);
+	LIBBPF_OPTS(bpf_tc_opts, opts, .handle = FILTER_HANDLE, .priority = priority);
 
 	/* Fails when there is none, which is what we want. */
 	(void)bpf_tc_detach(&hook, &opts);
+}
+
+static void detach_clsact(enum ebpf_prog p, unsigned ifindex)
+{
+	remove_filter(p, ifindex, filter_priority(p, ifindex));
 }
 
 static struct attachment *attachment_of(struct ebpf *e, enum ebpf_prog p, unsigned ifindex)
@@ -230,8 +252,8 @@ static void sweep_filters(struct ebpf *e)
 			wanted |= e->attached.data[a].ifindex == i->if_index && !by_link(e, e->attached.data[a].prog);
 		if (wanted)
 			continue;
-		if (filter_program(PROG_TASK, i->if_index))
-			detach_clsact(PROG_TASK, i->if_index);
+		if (filter_program(PROG_UPLINK, i->if_index)) /* or any other on that side */
+			detach_clsact(PROG_UPLINK, i->if_index);
 		if (filter_program(PROG_LO, i->if_index))
 			detach_clsact(PROG_LO, i->if_index);
 	}
@@ -287,6 +309,91 @@ void ebpf_detach_all(struct ebpf *e)
 	rmdir(e->pin_dir);
 }
 
+/* ---- before the programs of others ---- */
+
+/* Loads a program that only calls the first one of array. Returns its descriptor, or -errno. */
+static int load_caller(int array)
+{
+	const struct bpf_insn code[] = {
+		{ .code = BPF_LD | BPF_DW | BPF_IMM, .dst_reg = BPF_REG_2, .src_reg = BPF_PSEUDO_MAP_FD, .imm = array },
+		{ 0 },
+		{ .code = BPF_ALU64 | BPF_MOV | BPF_K, .dst_reg = BPF_REG_3 },
+		{ .code = BPF_JMP | BPF_CALL, .imm = BPF_FUNC_tail_call },
+		{ .code = BPF_ALU64 | BPF_MOV | BPF_K, .dst_reg = BPF_REG_0, .imm = TC_ACT_UNSPEC },
+		{ .code = BPF_JMP | BPF_EXIT },
+	};
+
+	return bpf_prog_load(BPF_PROG_TYPE_SCHED_CLS, "from_uplink_old", "GPL", code, ARRAY_SIZE(code), NULL);
+}
+
+/*
+ * A link cannot move, and a device takes each program only once. So the old link runs ours through a caller until the
+ * new link is there: the host would reset each connection whose packet met neither.
+ */
+static int move_link(struct ebpf *e, unsigned ifindex)
+{
+	const int ours = e->prog_fd[PROG_UPLINK];
+	CLEAN_FREE char *path = link_path(e, PROG_UPLINK, ifindex);
+	CLEAN_CLOSE int array = bpf_map_create(BPF_MAP_TYPE_PROG_ARRAY, NULL, sizeof(uint32_t), sizeof(int), 1, NULL);
+	if (array < 0 || bpf_map_update_elem(array, &(uint32_t){ 0 }, &ours, BPF_ANY))
+		return -errno;
+
+	CLEAN_CLOSE int caller = load_caller(array);
+	if (caller < 0)
+		return caller;
+	CLEAN_CLOSE int old = bpf_obj_get(path);
+	if (old < 0 || bpf_link_update(old, caller, NULL))
+		return -errno;
+
+	CLEAN_CLOSE int link = create_link(e, PROG_UPLINK, ifindex);
+	if (link < 0) {
+		(void)bpf_link_update(old, ours, NULL); /* it has just had this program */
+		return link;
+	}
+	(void)bpf_link_detach(old); /* else it goes with its pin */
+	unlink(path);
+	return bpf_obj_pin(link, path) ? -errno : 0;
+}
+
+/*
+ * Our filter takes a low priority only when it has to, because other software expects those to be free. It can share
+ * priority 1 only with bpf filters for all protocols, of which the newest runs first.
+ */
+static int move_filter(struct ebpf *e, unsigned ifindex)
+{
+	CLEAN_VEC struct tc_filters all = { 0 };
+	int rc = filters_read_ingress(ifindex, &all);
+	if (rc)
+		return rc;
+
+	uint32_t now = filter_priority(PROG_UPLINK, ifindex), wanted = FILTER_PRIORITY;
+	if (all.len)
+		wanted = MIN(MAX(all.data[0].priority - 1, 1), FILTER_PRIORITY);
+	if (now == 1) {
+		now = FILTER_PRIORITY;
+		rc = set_filter(e, PROG_UPLINK, ifindex, now);
+		if (rc)
+			return rc;
+		remove_filter(PROG_UPLINK, ifindex, 1);
+	}
+
+	rc = set_filter(e, PROG_UPLINK, ifindex, wanted);
+	if (rc)
+		(void)attach_clsact(e, PROG_UPLINK, ifindex); /* a later place is better than none */
+	else if (now != wanted)
+		remove_filter(PROG_UPLINK, ifindex, now);
+	return rc;
+}
+
+int ebpf_go_first(struct ebpf *e, unsigned ifindex)
+{
+	if (!by_link(e, PROG_UPLINK))
+		return move_filter(e, ifindex);
+
+	int rc = attach_link(e, PROG_UPLINK, ifindex); /* somebody may have detached it */
+	return rc ? rc : move_link(e, ifindex);
+}
+
 /* ---- every hook at once ---- */
 
 struct hook {
@@ -338,7 +445,7 @@ static void find_links(struct ebpf *e, struct hooks *all)
 
 static void find_filters(struct hooks *all)
 {
-	static const enum ebpf_prog sides[] = { PROG_TASK, PROG_LO }; /* ingress, egress */
+	static const enum ebpf_prog sides[] = { PROG_UPLINK, PROG_LO }; /* ingress, egress */
 	struct if_nameindex *ifs = if_nameindex();
 
 	for (struct if_nameindex *i = ifs; i && i->if_index; i++)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Follows the machine's firewall, and has the driver lead the first packets of clients through it while it has rules
- * that could concern them (docs/internals/filtering.md).
+ * that could concern them, or an uplink has tc programs of others (docs/internals/filtering.md).
  */
 #include "dataplane/parts/part.h"
 
@@ -16,6 +16,7 @@
 #include "dataplane/parts/firewall/survey.h"
 #include "dataplane/parts/firewall/table.h"
 #include "dataplane/parts/firewall/zone.h"
+#include "dataplane/parts/uplinks/part.h"
 
 #define EVERY_NS NS_PER_SEC /* iptables-legacy sends no notifications */
 #define PAUSE_NS (20 * NS_PER_MS)
@@ -24,6 +25,7 @@
 
 struct firewall_part {
 	struct node *node;
+	const struct uplinks_part *uplinks;
 	struct ip_addr subnet; /* the local one at the last look */
 	struct fw_tables nft, legacy;
 	uint32_t generation;     /* of nft */
@@ -73,7 +75,7 @@ static const struct fw_table *table_at(const struct firewall_part *f, size_t i)
 static unsigned concerned(const struct firewall_part *self)
 {
 	const struct fw_table *t;
-	unsigned protocols = 0;
+	unsigned protocols = uplinks_are_shared(self->uplinks) ? FW_IPV4 | FW_IPV6 : 0;
 	for (size_t i = 0; (t = table_at(self, i)); i++)
 		if (fw_concerns(t, self->node->mark))
 			protocols |= t->protocols;
@@ -354,11 +356,12 @@ static int unwire(struct node *node, struct mesh_err *err)
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
 {
 	struct firewall_part *self = arg;
 	struct node *node = self->node;
 
+	self->uplinks = others->uplinks;
 	self->monitor = nfnl_monitor_open();
 	if (self->monitor < 0 || node_watch_fd(node, self->monitor))
 		log_warn("no notifications from nftables, its rules are read every second");

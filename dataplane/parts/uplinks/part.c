@@ -1,9 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Finds the links by which clients may come in, and attaches the driver to them. */
-#include "dataplane/parts/part.h"
+#include "dataplane/parts/uplinks/part.h"
 
 #include "base/os/log.h"
+#include "dataplane/drivers/ebpf/chain.h"
+#include "dataplane/parts/part.h"
 #include "dataplane/wire/wire_lan.h"
+
+struct uplinks_part {
+	struct node *node;
+	bool shared;
+};
 
 static bool has_int(const int *v, size_t n, int x)
 {
@@ -33,11 +40,45 @@ static bool is_uplink(const struct node *node, const struct dump *l, const struc
 	                                      strncmp(k->name, node->mark, strlen(node->mark)) != 0);
 }
 
+/*
+ * Keeps the eBPF driver's program first on each uplink. Returns whether it has moved one. empty_too: also on a link
+ * without any program. A shaper's script deletes the qdisc, changes links, and fails if ours is back before its own.
+ */
+static bool keep_first(struct uplinks_part *self, bool empty_too)
+{
+	struct node *node = self->node;
+	bool moved = false, shared = false;
+	if (node->driver->routes)
+		return false;
+
+	VEC_EACH(&node->uplinks, const int, ifindex) {
+		struct dp_chain chain;
+		if (dp_chain_read((unsigned)*ifindex, &chain)) {
+			shared |= self->shared;
+			continue;
+		}
+		shared |= *chain.other != '\0';
+		if (!*chain.other && !empty_too)
+			continue;
+		/* doctor reports a program that stays before ours. */
+		if (!chain.first && !ebpf_go_first(node->ebpf, (unsigned)*ifindex))
+			moved = true;
+	}
+	self->shared = shared;
+	return moved;
+}
+
+bool uplinks_are_shared(const struct uplinks_part *self)
+{
+	return self->shared;
+}
+
 /* ---- the part ------------------------------------------------------------------------------------- */
 
 static void on_observe(void *arg, struct dump *l)
 {
-	struct node *node = arg;
+	struct uplinks_part *self = arg;
+	struct node *node = self->node;
 	struct VEC(int) want = { 0 };
 
 	for (size_t i = 0; i < l->links.len; i++) {
@@ -67,15 +108,23 @@ static void on_observe(void *arg, struct dump *l)
 	node->uplinks.data = want.data;
 	node->uplinks.len = want.len;
 	node->uplinks.cap = want.cap;
+	keep_first(self, false);
+}
+
+static const char *on_keep(void *arg, bool ruleset)
+{
+	return !ruleset && keep_first(arg, true) ? "the first place among the tc programs of a link" : NULL;
 }
 
 static void on_close(void *arg)
 {
-	struct node *node = arg;
-	vec_fini(&node->uplinks);
+	struct uplinks_part *self = arg;
+	vec_fini(&self->node->uplinks);
 }
 
 const struct part uplinks_part = {
+	.size = sizeof(struct uplinks_part),
 	.observe = on_observe,
+	.keep = on_keep,
 	.close = on_close,
 };
