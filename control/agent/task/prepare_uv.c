@@ -173,11 +173,31 @@ static void list_sources(const struct md_task *t, struct prep *p)
 			strs_add_once(&p->shipped_files, one.folder);
 }
 
+/* Returns the first word of the two lists without its directory, or NULL if they are empty. */
+static const char *program_of(const struct str_list *entrypoint, const struct str_list *args)
+{
+	bool has_entrypoint = entrypoint->n && *entrypoint->v[0];
+	const struct str_list *words = has_entrypoint ? entrypoint : args;
+	if (!words->n)
+		return NULL;
+
+	const char *slash = strrchr(words->v[0], '/');
+	return slash ? slash + 1 : words->v[0];
+}
+
+static bool replaces_program(const struct md_container_spec *c, const struct image *im)
+{
+	const char *usual = program_of(&im->config.entrypoint, &im->config.cmd);
+	const char *own = program_of(c->command.n ? &c->command : &im->config.entrypoint, &c->args);
+	return usual && own && !streq(usual, own);
+}
+
+/* The ports that an image exposes say nothing about another program that runs in it. */
 static void note_exposed_ports(struct atask *t)
 {
 	const struct image *im = atask_image(t);
 	strs_clear(&t->rec.task.status.exposed);
-	if (im && !md_task_standalone(&t->rec.task))
+	if (im && !md_task_standalone(&t->rec.task) && !replaces_program(t->rec.task.spec.container, im))
 		md_exposed_ports(&t->rec.task, &im->config.exposed, &t->rec.task.status.exposed);
 }
 

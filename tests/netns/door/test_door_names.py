@@ -41,7 +41,7 @@ def test_a_running_service_gets_a_name_and_changes_its_port(door: Door) -> None:
     assert "in use by the front door" in lab.meshctl(1, "service", "create", "-d", "-p", "443:8000", IMAGE, rc=1).stderr
 
     with door.traffic("shop.test", 2) as traffic:
-        said = lab.meshctl(1, "service", "update", "--image", IMAGE2, "--env-add", "PORT=3000", "shop").stdout
+        said = lab.meshctl(1, "service", "update", "--image", IMAGE2, "--env-add", "PORT=3000", "--label-add", "mesh.http.port=3000", "shop").stdout
         lab.wait_running("shop", 1)
         assert door.get("shop.test")["self"].endswith(":3000")
         traffic.more()
@@ -53,6 +53,17 @@ def test_a_running_service_gets_a_name_and_changes_its_port(door: Door) -> None:
     lab.meshctl(1, "service", "update", "-d", "--label-rm", "mesh.http.host", "shop")
     door.wait_closed()
     assert routes(door) == []
+
+
+def test_a_port_that_the_image_does_not_expose_needs_a_label(door: Door) -> None:
+    door.create("shop", "-e", "PORT=2019")
+    wait_for(lambda: "port 2019, which its image does not expose" in door.lab.meshctl(1, "why", "shop", rc=None).stdout, what="why to name the port")
+    door.wait("shop.test", 1, status=503)
+    door.lab.meshctl(1, "service", "update", "-d", "--label-add", "mesh.http.port=2019", "shop")
+    door.wait("shop.test", 1)
+
+    door.lab.create("--name", "other", "-l", "mesh.http.host=other.test", IMAGE, "httpd", "-f", "-p", "2019", "-h", "/etc")
+    door.wait("other.test", 1, path="/passwd")  # The image's ports are those of its own program.
 
 
 def test_a_drain_and_a_new_task_wait_for_every_proxy(door: Door) -> None:

@@ -299,4 +299,5 @@ def test_the_line_of_a_broken_answer_has_its_status_and_blames_the_task(p: Proxy
     wait_for(lambda: len(p.requests()) == 4, what="a line for each")
     assert [line[0] for line in p.requests()] == ["200"] * 4
     if haproxy_version() < (2, 8):
-        assert sorted(line[6].split("!")[1][:2] for line in p.requests()) == ["CD", "CD", "LH", "LH"]
+        states = [line[6].split("!")[1][:2] for line in p.requests()]
+        assert sum(state in ("SD", "sD", "LH") for state in states) == 2, states

@@ -156,17 +156,21 @@ function watched.http_payload(_, _, message)
 	if message:output() > 0 then return 0 end
 end
 
-function watched.http_end(answer) answer.whole = true end
+function watched.http_end(answer) answer.ended = true end
 
--- If the client has left, the request ends first, while the task's side is still open.
--- The second done() only gives the log the task's status back. done() throws, and the stream would never end if that left the callback.
+-- The second call only gives the log the task's status back. done() throws, and the stream would never end if that left
+-- the callback.
+local function reset(answer, txn)
+	pcall(txn.done, txn, { status = 101 })
+	pcall(txn.done, txn, { status = answer.status })
+end
+
+-- The request ends first if the client has left, and also if a task of HTTP/2 has. The log then says LR, which blames nobody.
+-- Otherwise it says LH. A task's side that is still open shows that the client has left, which needs no reset.
 function watched.end_analyze(answer, txn, channel)
-	if not channel:is_resp() then
-		answer.abandoned = client_left(txn) and txn.res:may_recv()
-	elseif not answer.whole and not answer.abandoned then
-		pcall(txn.done, txn, { status = 101 })
-		pcall(txn.done, txn, { status = answer.status })
-	end
+	if answer.ended or not channel:is_resp() and not client_left(txn) then return filter.CONTINUE end
+	answer.ended = true
+	if channel:is_resp() or not txn.res:may_recv() then reset(answer, txn) end
 	return filter.CONTINUE
 end
 
