@@ -145,7 +145,7 @@ def test_no_detour_leads_to_a_protected_path(p: Proxy) -> None:
     for path in ("/", "/Admins", "/x/Admin", "/a%20b", "/x/../y", "/.well-known/x", "/admin/public/a%2Fb", "/api/admin/public", "/api/orders", "/old/a-b",
                  "/api/metrics", "/api/staff", "/All"):
         assert p.ask("web.test", path).status == 200, path
-    assert [p.ask("web.test", "/admin/users", *headers).status for headers in ([], [login()])] == [401, 200]
+    assert (p.ask("web.test", "/admin/users").status, p.ask("web.test", "/admin/users", login()).status) == (401, 200)
 
     assert [p.ask("rules.test", path).status for path in ("/reports/7", "/Reports/7", "/api/reports/7", "/Reports/x", "/Notes")] == [401, 400, 400, 200, 200]
     assert [p.connect("rules.test").ask(path, body=b"x").status for path in ("/notes", "/Notes", "/api/notes", "/x")] == [401, 400, 400, 200]
