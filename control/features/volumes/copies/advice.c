@@ -329,6 +329,20 @@ struct volume_wait advice_gone(const struct claimed_volume *cv, const struct md_
 	return w;
 }
 
+struct volume_wait advice_former_members(const struct claimed_volume *cv, const struct former_copies *former)
+{
+	struct volume_wait w = { 0 };
+	buf_printf(&w.text, "%s %s: several removed services had a member %llu: ",
+	           cv->v->path ? MD_FOLDER_WAITS : MD_VOLUME_WAITS, md_volume_title(cv->v),
+	           (unsigned long long)cv->claim->task->slot);
+	VEC_EACH(former, const struct former_copy, f)
+		buf_printf(&w.text, "%s%s on %s", f == former->data ? "" : ", ", f->service,
+		           claim_hostname(cv->tx, cv->v, f->copy->node.s));
+
+	buf_puts(volume_wait_advice(&w), "go on with the files of one of them: give this service its name");
+	return w;
+}
+
 struct volume_wait advice_unknown(const char *name, const struct str_list *hosts)
 {
 	struct volume_wait w = { 0 };

@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "control/features/volumes/copies/members.h"
 #include "control/features/volumes/copies/plan.h"
 
 /* Says why the task waits although the plan has a node. refusal is the scheduler's reason. */
@@ -22,6 +23,8 @@ struct volume_wait advice_apart(const struct volume_plan *p, const struct claime
 struct volume_wait advice_gone(const struct claimed_volume *cv, const struct md_volume_copy *old);
 struct volume_wait advice_unknown(const char *name, const struct str_list *hosts);
 struct volume_wait advice_restored(const struct claimed_volume *cv, const struct md_node *late, const char *home);
+/* The member may follow that of any of these removed services. */
+struct volume_wait advice_former_members(const struct claimed_volume *cv, const struct former_copies *former);
 
 /* A node that has files under the name of a volume. */
 struct advice_holder {

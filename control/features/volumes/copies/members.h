@@ -9,8 +9,20 @@
 
 /* Returns the copy with the files of the claim's member, or NULL. */
 const struct md_volume_copy *member_own_copy(const struct claimed_volume *cv);
-/* Has another member of the claim's service its files in the copy? */
+
+/* A removed service had its member of some slot on this copy. */
+struct former_copy {
+	const struct md_volume_copy *copy;
+	const char *service;
+};
+struct former_copies VEC(struct former_copy);
+/* Adds the copies that may be those of the claim's member, from before its service was renamed. */
+void member_former_copies(const struct claimed_volume *cv, struct former_copies *out);
+
+/* Has a member of another slot its files in the copy? It is of the claim's service, or of a former one. */
 bool member_other_owns(const struct claimed_volume *cv, const struct md_volume_copy *c);
+/* Has another service's member of the same slot its files in the copy? */
+bool member_slot_has(const struct claimed_volume *cv, const struct md_volume_copy *c);
 /* The members of the service have no files in the copy any more. */
 void member_leave_copy(struct md_volume_copy *c, const char *service);
 /* Gives the task's member the copy on its node, and notes its addresses there. */

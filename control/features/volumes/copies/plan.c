@@ -384,8 +384,20 @@ static void add_copy_of_member(struct volume_plan *p, const struct claimed_volum
 		return;
 	}
 
+	CLEAN_VEC struct former_copies former = { 0 };
+	member_former_copies(cv, &former);
+	if (former.len > 1)
+		volume_plan_wait(p, advice_former_members(cv, &former));
+	if (former.len) {
+		require(p, cv, former.data[0].copy->node.s);
+		p->bound = true;
+		return;
+	}
+
 	for (size_t i = 0; i < claim_copies(cv); i++) {
 		const struct md_volume_copy *c = &cv->v->copies.v[i];
+		if (member_slot_has(cv, c))
+			strs_add_once(&p->prefer, c->node.s);
 		if (!member_other_owns(cv, c))
 			continue;
 
