@@ -83,7 +83,7 @@ static void run_cmd(struct dp *d, struct cmd *c)
 			refusals_add_requests(d->parts.refusals, r);
 		break;
 	case CMD_WATCH_LISTEN:
-		listeners_watch(&d->node, &c->task, c->ports, c->n_ports, now);
+		listeners_watch(d->parts.listeners, &c->task, c->ports, c->n_ports, now);
 		break;
 	case CMD_WATCH_FLOWS:
 		listeners_watch_flows(&d->node, &c->task, now);

@@ -234,7 +234,8 @@ static void do_watch_listen(struct atask *t)
 			                     e->ports.v[i].target };
 	for (size_t i = 0; i < awaited; i++) {
 		const struct md_port *p = &t->rec.task.awaited.v[i];
-		ports[e->ports.n + i] = (struct dp_port){ md_ip_protocol(p->protocol), 0, p->target, .awaited = true };
+		ports[e->ports.n + i] =
+			(struct dp_port){ md_ip_protocol(p->protocol), p->published, p->target, .awaited = true };
 	}
 	t->a->ops->watch_listen(t->a->arg, t->rec.task.meta.id, ports, e->ports.n + awaited);
 }

@@ -21,9 +21,11 @@
 #include "control/model/container/host_config.h"
 #include "control/model/container/shipped.h"
 #include "control/model/labels/pod.h"
+#include "control/model/labels/stateful.h"
 #include "base/os/fs.h"
 #include "control/model/objects/secret.h"
 #include "control/model/volumes/stamp.h"
+#include "control/model/objects/listens.h"
 
 static void make_ids(struct atask *t)
 {
@@ -251,7 +253,8 @@ void atask_configure(struct atask *t)
 	t->sm.has_ports = t->rec.task.endpoint.ports.n > 0;
 	t->sm.standalone = atask_standalone(t);
 	t->sm.job = t->rec.task.job_iteration != NULL;
-	t->sm.on_network = !t->sm.standalone && t->rec.task.attachments.n;
+	bool has_peers = t->rec.task.attachments.n || md_is_stateful(&t->rec.task.service_labels);
+	t->sm.on_network = !t->sm.standalone && has_peers;
 	t->sm.awaited_ms = t->sm.on_network ? (int64_t)t->rec.task.awaited_s * 1000 : 0;
 	/* No status may say that it runs and leave open whether it listens. */
 	if (t->rec.task.status.state < MD_TASK_STARTING && md_is_proxied(&t->rec.task.service_labels))
@@ -379,6 +382,19 @@ static void put_listens(struct md_task_status *s, const struct dp_listeners *l)
 			                  .target = l->v[i].port };
 }
 
+static void mark_exposed_ports(struct atask *t)
+{
+	const struct image *im = atask_image(t);
+	CLEAN_STRS struct str_list exposed = { 0 };
+	md_exposed_ports(&t->rec.task, im ? &im->config.exposed : NULL, &exposed);
+
+	LIST_EACH(&t->rec.task.status.listens, struct md_port, p) {
+		CLEAN_FREE char *name = xasprintf("%u/tcp", p->target);
+		if (md_listen_may_vary(p) && strs_has(&exposed, name))
+			p->published = p->target;
+	}
+}
+
 void agent_listening(struct agent *a, const char *task, bool serves, bool late, const char *silent,
                      const struct dp_listeners *listens)
 {
@@ -389,8 +405,11 @@ void agent_listening(struct agent *a, const char *task, bool serves, bool late, 
 	if (late)
 		snprintf(text, sizeof(text), "nothing listens on %s", silent);
 	str_set(&t->rec.task.status.silent, *silent ? silent : NULL);
-	if (listens->n && t->sm.on_network && t->sm.phase <= TK_RUN) /* a program that stops closes its ports */
+	if (listens->n && t->sm.on_network && t->sm.phase <= TK_RUN) { /* a program that stops closes its ports */
 		put_listens(&t->rec.task.status, listens);
+		if (md_is_stateful(&t->rec.task.service_labels))
+			mark_exposed_ports(t);
+	}
 	atask_event(t, &(struct tk_event){ .kind = TK_LISTENING, .serves = serves, .text = text });
 }
 

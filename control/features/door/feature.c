@@ -20,6 +20,8 @@
 #include "control/model/objects/network.h"
 #include "control/model/objects/secret.h"
 #include "control/model/objects/service.h"
+#include "control/model/labels/stateful.h"
+#include "control/model/objects/listens.h"
 
 static bool has_tcp_port(const struct dp_listeners *l, uint32_t port)
 {
@@ -89,9 +91,11 @@ static void new_task(struct feature_ctx *c, const struct md_service *svc, const 
 		return;
 
 	/* The ports of a task that the proxies did not reach say nothing about this one. */
-	if (before && !md_http_port(&svc->spec.labels))
+	bool has_ports_of_member = md_is_stateful(&svc->spec.labels) && t->awaited.n;
+	if (before && !md_http_port(&svc->spec.labels) && !has_ports_of_member)
 		LIST_EACH(&before->status.listens, const struct md_port, p)
-			await_port(t, p->protocol, p->target);
+			if (!md_listen_is_extra(&before->status, p))
+				await_port(t, p->protocol, p->target);
 	await_called_ports(s, svc, earlier, t);
 }
 

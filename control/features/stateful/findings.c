@@ -13,6 +13,7 @@
 #include "control/model/volumes/volumes.h"
 #include "control/model/labels/pod.h"
 #include "control/model/labels/slots.h"
+#include "control/model/objects/listens.h"
 
 #define NEW_ADDRESS_NS (600 * NS_PER_SEC) /* For so long a member's new address is a warning. */
 
@@ -62,11 +63,12 @@ static void assess_waits(struct inquiry *q)
 	}
 }
 
+/* A label with a port that the kernel has chosen would make the next task wait for ever. */
 static const char *tcp_ports_of(struct inquiry *q, const struct md_task *t)
 {
 	CLEAN_BUF struct buf list = { 0 };
 	LIST_EACH(&t->status.listens, const struct md_port, p)
-		if (p->protocol == MD_PROTO_TCP)
+		if (p->protocol == MD_PROTO_TCP && !md_listen_may_vary(p))
 			buf_printf(&list, "%s%u", list.len ? "," : "", p->target);
 	return list.len ? why_text(q, "%s", buf_str(&list)) : "none";
 }

@@ -5,8 +5,8 @@
 #include "control/model/labels/ready.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/labels/stateful.h"
+#include "control/model/objects/listens.h"
 #include "control/model/objects/service.h"
-#include "dataplane/state/listener.h"
 
 bool member_lacks_port(const struct md_task *t, const struct dp_port_state *p)
 {
@@ -19,44 +19,58 @@ bool member_lacks_port(const struct md_task *t, const struct dp_port_state *p)
 	return false;
 }
 
-/* A port that the kernel may have chosen is another one in each task. */
-static bool listens_on(const struct md_task *t, int protocol, uint32_t port)
+/* A node of an earlier level reports only the ports of tasks on the cluster's networks, and at most one high port. */
+static bool reports_all_ports(const struct store *s, const struct md_task *t)
 {
+	const struct md_node *n = store_get(s, STORE_NODE, t->node.s);
+	return n && n->description.level >= STORE_LEVEL_DATA;
+}
+
+/* Any port stands in for a high one that may vary. */
+static bool listens_on(const struct store *s, const struct md_task *t, const struct md_port *port)
+{
+	bool takes_any = md_listen_may_vary(port) || (port->target >= READY_CHOSEN_PORTS && !reports_all_ports(s, t));
 	LIST_EACH(&t->status.listens, const struct md_port, p)
-		if (port >= READY_CHOSEN_PORTS || (p->protocol == protocol && p->target == port))
+		if (takes_any || (p->protocol == port->protocol && p->target == port->target))
 			return true;
 	return false;
 }
 
 /* A UDP socket may be that of a client, so it counts only for a program without TCP ports. */
-static uint32_t lacks_awaited(const struct md_task *t)
+static uint32_t lacks_awaited(const struct store *s, const struct md_task *t)
 {
+	if (md_task_awaits_any_port(t) && t->status.listens.n)
+		return 0;
+
 	int protocol = MD_PROTO_UDP;
 	LIST_EACH(&t->awaited, const struct md_port, p)
 		if (p->protocol == MD_PROTO_TCP && p->target)
 			protocol = MD_PROTO_TCP;
 
 	LIST_EACH(&t->awaited, const struct md_port, p)
-		if (p->protocol == protocol && p->target && !listens_on(t, protocol, p->target))
+		if (p->protocol == protocol && p->target && !listens_on(s, t, p))
 			return p->target;
 	return 0;
 }
 
-/* Nodes report the ports only of tasks on the cluster's networks. */
 uint32_t member_awaited_port(const struct store *s, const struct md_task *t)
 {
 	bool starts = !t->known && md_task_wanted(t) && t->status.state >= MD_TASK_STARTING;
-	if (!starts || !t->attachments.n || !md_is_stateful(&t->service_labels))
+	if (!starts || !md_is_stateful(&t->service_labels))
+		return 0;
+	if (!t->attachments.n && !reports_all_ports(s, t))
 		return 0;
 
 	const struct md_service *svc = store_get(s, STORE_SERVICE, t->service.s);
 	struct md_member_ports named;
 	if (!svc || !md_member_ports_parse(smap_get(&svc->spec.labels, MD_LABEL_MEMBER_PORTS), &named))
-		return lacks_awaited(t);
+		return lacks_awaited(s, t);
 
-	for (size_t i = 0; i < named.n; i++)
-		if (!listens_on(t, MD_PROTO_TCP, named.v[i]))
-			return named.v[i];
+	for (size_t i = 0; i < named.n; i++) {
+		const struct md_port port = { .protocol = MD_PROTO_TCP, .target = named.v[i], .published = named.v[i] };
+		if (!listens_on(s, t, &port))
+			return port.target;
+	}
 	return 0;
 }
 

@@ -10,6 +10,7 @@
 #include "dataplane/node/peer.h"
 #include "dataplane/node/sockets.h"
 #include "dataplane/parts/listeners/delivery.h"
+#include "dataplane/parts/listeners/on_host.h"
 #include "dataplane/parts/listeners/proxy.h"
 #include "dataplane/parts/listeners/ready.h"
 #include "dataplane/parts/listeners/stopping.h"
@@ -20,9 +21,8 @@
 #define POLL_MAX_NS (200 * NS_PER_MS)
 #define POLL_CALM_NS (50 * NS_PER_MS)
 #define POLL_MISSING_NS (2 * NS_PER_SEC)  /* while an update may wait for a port */
-#define POLL_OVERDUE_NS (20 * NS_PER_SEC) /* the same after WATCH_NS */
+#define POLL_OVERDUE_NS (20 * NS_PER_SEC) /* the same after READY_WATCH_NS */
 #define EAGER_NS (60 * NS_PER_SEC)        /* no task waits longer for a listener */
-#define WATCH_NS (600 * NS_PER_SEC)       /* for ports that it opens later */
 #define LATE_NS (5 * NS_PER_SEC)          /* until silent ports are reported as late */
 #define ALONE_NS (2 * NS_PER_SEC)         /* for open requests, when no other task takes new ones */
 #define SESSION_IN_USE_S 3                /* A task that stops waits for a UDP session until it pauses for so long. */
@@ -34,6 +34,7 @@
 struct listeners_part {
 	struct node *node;
 	const struct sleep_part *sleep;
+	struct host_tasks on_host;
 };
 
 static void start_polling(struct dp_task *t, int64_t now)
@@ -42,11 +43,14 @@ static void start_polling(struct dp_task *t, int64_t now)
 	t->watch.poll_at = now;
 }
 
-void listeners_watch(struct node *node, const task_id *task, const struct dp_port *ports, size_t n, int64_t now)
+void listeners_watch(struct listeners_part *self, const task_id *task, const struct dp_port *ports, size_t n,
+                     int64_t now)
 {
-	struct dp_task *t = map_get(&node->tasks, task->s);
-	if (!t)
-		return; /* not attached: nothing listens there */
+	struct dp_task *t = map_get(&self->node->tasks, task->s);
+	if (!t) {
+		on_host_watch(&self->on_host, task, ports, n, now);
+		return;
+	}
 
 	t->watch.ports.len = 0;
 	for (size_t i = 0; i < n; i++)
@@ -89,13 +93,26 @@ static bool is_listened(const struct dp_task *t, const struct sd_socks *socks, c
 
 struct ports VEC(struct dp_port);
 
+static struct dp_listeners reached_ports(const struct dp_task *t, const struct sd_socks *socks)
+{
+	CLEAN_VEC struct sd_socks reached = { 0 };
+	VEC_EACH(socks, const struct sd_sock, s)
+		if (task_is_reached(t, s))
+			vec_push(&reached, *s);
+	if (t->member)
+		return listeners_of_member(&reached, t->watch.ports.data, t->watch.ports.len);
+
+	struct dp_listeners listens = { 0 };
+	VEC_EACH(&reached, const struct sd_sock, s)
+		listeners_add(&listens, s->protocol, s->port);
+	return listens;
+}
+
 /* Finds the ports that others can call, and the published ones that nothing listens on. */
 static void find_ports(const struct dp_task *t, const struct sd_socks *socks, struct dp_listeners *listens,
                        struct ports *silent, bool *heard)
 {
-	VEC_EACH(socks, const struct sd_sock, s)
-		if (task_is_reached(t, s))
-			listeners_add(listens, s->protocol, s->port);
+	*listens = reached_ports(t, socks);
 	*heard = listens->n;
 	for (size_t i = 0; i < t->watch.ports.len; i++) {
 		if (t->watch.ports.data[i].awaited)
@@ -197,7 +214,7 @@ static void poll_listen(struct node *node, struct dp_task *t, int64_t now)
 	bool missing = report_ingress(node, t, &socks);
 	find_ports(t, &socks, &r.listens, &silent, &heard);
 	missing |= ready_awaits(&r.listens, t->watch.ports.data, t->watch.ports.len);
-	int64_t longest = now - t->watch.watched_at < WATCH_NS ? POLL_MISSING_NS : POLL_OVERDUE_NS;
+	int64_t longest = now - t->watch.watched_at < READY_WATCH_NS ? POLL_MISSING_NS : POLL_OVERDUE_NS;
 	if (missing && t->watch.poll_every > longest)
 		t->watch.poll_every = longest;
 	if (!t->watch.heard_at && heard)
@@ -207,7 +224,7 @@ static void poll_listen(struct node *node, struct dp_task *t, int64_t now)
 	silent_format(silent.data, silent.len, r.text);
 	t->watch.all_heard = !silent.len;
 	t->watch.eager = silent.len || ((!r.serves || missing) && now - t->watch.watched_at < EAGER_NS);
-	t->watch.listen = t->watch.eager || missing || now - t->watch.watched_at < WATCH_NS;
+	t->watch.listen = t->watch.eager || missing || now - t->watch.watched_at < READY_WATCH_NS;
 	vec_fini(&silent);
 	bool news = r.serves != t->watch.serves || r.late != t->watch.late || strcmp(r.text, t->watch.said) != 0;
 	bool other_ports = r.listens.n && memcmp(&r.listens, &t->watch.listens, sizeof(r.listens)) != 0;
@@ -369,12 +386,15 @@ static void on_poll(void *arg, const struct turn *turn)
 		poll_later(t, now);
 	}
 	delivery_step(node);
+	if (turn->second)
+		on_host_poll(&self->on_host, node, now);
 }
 
 static void on_close(void *arg)
 {
 	struct listeners_part *self = arg;
 	map_fini(&self->node->ended);
+	on_host_fini(&self->on_host);
 }
 
 const struct part listeners_part = {

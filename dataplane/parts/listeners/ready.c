@@ -15,29 +15,62 @@ static uint32_t rank(const struct dp_listener *l)
 	return (uint32_t)l->port << 16 | l->protocol;
 }
 
-void listeners_add(struct dp_listeners *l, int protocol, uint16_t port)
+/* A full list loses its highest port. */
+static void insert(struct dp_listeners *l, int protocol, uint16_t port)
 {
 	struct dp_listener new = { (uint16_t)protocol, port };
 	size_t at = 0;
 	while (at < l->n && rank(&l->v[at]) < rank(&new))
 		at++;
-	if (at == DP_LISTENERS_MAX || (at < l->n && rank(&l->v[at]) == rank(&new)) ||
-	    (is_chosen(port) && (protocol != IPPROTO_TCP || at)))
+	if (at == DP_LISTENERS_MAX || (at < l->n && rank(&l->v[at]) == rank(&new)))
 		return;
-	if (l->n == DP_LISTENERS_MAX || (l->n && is_chosen(l->v[0].port)))
+
+	if (l->n == DP_LISTENERS_MAX)
 		l->n--;
 	memmove(&l->v[at + 1], &l->v[at], (l->n++ - at) * sizeof(new));
 	l->v[at] = new;
 }
 
+void listeners_add(struct dp_listeners *l, int protocol, uint16_t port)
+{
+	if (is_chosen(port) && (protocol != IPPROTO_TCP || (l->n && l->v[0].port < port)))
+		return;
+
+	if (l->n && is_chosen(l->v[0].port))
+		l->n = 0;
+	insert(l, protocol, port);
+}
+
+static bool has_port(const struct dp_port *v, size_t n, bool awaited, int protocol, uint32_t target)
+{
+	for (size_t i = 0; i < n; i++)
+		if (v[i].awaited == awaited && v[i].protocol == protocol && v[i].target == target)
+			return true;
+	return false;
+}
+
+struct dp_listeners listeners_of_member(const struct sd_socks *socks, const struct dp_port *watched, size_t n)
+{
+	struct dp_listeners l = { 0 };
+	VEC_EACH(socks, const struct sd_sock, s)
+		if (!is_chosen(s->port) || has_port(watched, n, true, s->protocol, s->port))
+			insert(&l, s->protocol, s->port);
+
+	/* Ports that the kernel has chosen must not push an awaited one out. */
+	VEC_EACH(socks, const struct sd_sock, s)
+		if (s->protocol == IPPROTO_TCP && l.n < DP_LISTENERS_MAX)
+			insert(&l, s->protocol, s->port);
+	return l;
+}
+
 /*
- * An awaited port that the kernel may have chosen is another one in each task. The stored status of a task that
+ * An awaited high port is another one in each task, unless it has a published number. The stored status of a task that
  * began before 0.5.0 may have the port of mesh-proxy as the program's.
  */
 static bool is_heard(const struct dp_listeners *l, const struct dp_port *p)
 {
 	for (size_t i = 0; i < l->n; i++)
-		if (!p->target || is_chosen(p->target) || p->target == PORT_PROXY_PORT ||
+		if (!p->target || (is_chosen(p->target) && !p->published) || p->target == PORT_PROXY_PORT ||
 		    (l->v[i].protocol == p->protocol && l->v[i].port == p->target))
 			return true;
 	return false;
@@ -47,14 +80,6 @@ bool ready_awaits(const struct dp_listeners *listens, const struct dp_port *watc
 {
 	for (size_t i = 0; i < n; i++)
 		if (watched[i].awaited && !is_heard(listens, &watched[i]))
-			return true;
-	return false;
-}
-
-static bool has_port(const struct dp_port *v, size_t n, bool awaited, int protocol, uint32_t target)
-{
-	for (size_t i = 0; i < n; i++)
-		if (v[i].awaited == awaited && v[i].protocol == protocol && v[i].target == target)
 			return true;
 	return false;
 }

@@ -250,6 +250,27 @@ def test_a_member_that_is_healthy_before_it_listens_is_awaited(lab: Lab) -> None
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("flags", [(), ("--network", "host", "--replicas-max-per-node", "1")], ids=["local", "host"])
+def test_a_member_without_an_overlay_is_awaited_at_its_high_port(lab: Lab, flags: tuple[str, ...]) -> None:
+    """The program opens a port for metrics at once, and its own later."""
+    def listening() -> int:
+        tasks = lab.get(1, "/_mesh/services/shop_db")["Tasks"]
+        return sum("61051/tcp" in t.get("Listens", []) for t in tasks if t["DesiredState"] == "running")
+
+    def updated() -> bool:
+        counts.add(listening())
+        return bool(lab.get(1, "/services/shop_db").get("UpdateStatus", {}).get("State") == "completed")
+
+    counts: set[int] = set()
+    lab.meshctl(1, "service", "create", "-d", "--name", "shop_db", "--replicas", "2", *MEMBER, *flags, IMAGE,
+                "sh", "-c", "PORT=9100 LISTEN_DELAY_MS=0 echo-server & PORT=61051 exec echo-server")
+    wait_for(lambda: listening() == 2, 20, "the leader to know their ports")
+    lab.meshctl(1, "service", "update", "-d", "--env-add", "LISTEN_DELAY_MS=7000", "shop_db")
+    wait_for(updated, 25, "the update")
+    assert min(counts) == 1 and listening() == 2
+
+
+@pytest.mark.long
 def test_a_deploy_mends_a_member_that_its_dependency_waits_for(lab: Lab) -> None:
     def stack(version: str, check: str) -> dict[str, object]:
         healthy = {"test": "true", "interval": "1s"}

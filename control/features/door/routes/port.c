@@ -7,6 +7,7 @@
 #include "base/spec/routes/further.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
+#include "control/model/objects/listens.h"
 #include "dataplane/state/listener.h"
 #include "dataplane/state/substitutes.h"
 
@@ -80,6 +81,8 @@ static uint32_t guessed_port(const struct md_task *t, const struct route_calls *
 			continue;
 		if (p->target == usual)
 			return usual;
+		if (md_listen_is_extra(&t->status, p))
+			continue;
 		port = p->target;
 		candidates++;
 	}
@@ -201,7 +204,7 @@ static const struct route_call *claim_on_all_ports(const struct md_task *t, cons
 {
 	const struct route_call *claim = NULL;
 	LIST_EACH(&t->status.listens, const struct md_port, p) {
-		if (p->protocol == MD_PROTO_UDP)
+		if (p->protocol == MD_PROTO_UDP || md_listen_is_extra(&t->status, p))
 			continue;
 
 		claim = route_calls_claim(calls, p->target);

@@ -4,6 +4,6 @@
 
 #include "control/manager/orchestrator/step/state.h"
 
-/* t is new. A member without an earlier task awaits the ports of the service's newest one, which are in newest. */
-struct dp_listeners member_ports_of(const struct store *s, const struct md_service *svc, const struct md_task *t,
-                                    const struct dp_listeners *newest);
+/* Fills t->awaited of a new task. A member without an earlier task awaits the ports of the service's newest one. */
+void member_ports_await(const struct store *s, const struct md_service *svc, struct md_task *t,
+                        const struct dp_listeners *newest);

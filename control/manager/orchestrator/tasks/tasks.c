@@ -65,10 +65,9 @@ static void await_listeners(const struct listened *l, struct md_task *t)
 static void await_member_ports(struct orch *orch, const struct md_service *svc, const struct listened *earlier,
                                struct md_task *t)
 {
-	const struct listened own = { .command = command_of(t),
-		                      .ports = member_ports_of(orch->s, svc, t, &earlier->ports) };
-	if (own.ports.n)
-		await_listeners(&own, t);
+	member_ports_await(orch->s, svc, t, &earlier->ports);
+	if (t->awaited.n)
+		t->awaited_s = TASK_AWAITED_S;
 }
 
 /* ---- tasks ---- */

@@ -26,6 +26,23 @@ static void test_listeners_are_sorted_and_bounded(void **)
 	assert_true(l.n == DP_LISTENERS_MAX && l.v[1].port == 80 && l.v[DP_LISTENERS_MAX - 1].port == 1014);
 }
 
+static void test_a_member_has_its_awaited_high_port_among_many(void **)
+{
+	CLEAN_VEC struct sd_socks socks = { 0 };
+	for (uint16_t port = 40000; port < 40020; port++)
+		vec_push(&socks, ((struct sd_sock){ .protocol = IPPROTO_TCP, .port = port }));
+	vec_push(&socks, ((struct sd_sock){ .protocol = IPPROTO_TCP, .port = 9100 }));
+
+	const struct dp_port fixed = { IPPROTO_TCP, 50051, 50051, .awaited = true };
+	struct dp_listeners l = listeners_of_member(&socks, &fixed, 1);
+	assert_true(l.n == DP_LISTENERS_MAX && l.v[0].port == 9100);
+	assert_true(ready_awaits(&l, &fixed, 1));
+
+	vec_push(&socks, ((struct sd_sock){ .protocol = IPPROTO_TCP, .port = 50051 }));
+	l = listeners_of_member(&socks, &fixed, 1);
+	assert_false(ready_awaits(&l, &fixed, 1));
+}
+
 static void add_task(struct dp_delta *d, const char *id, int state)
 {
 	struct dp_endpoint *e = XNEW(struct dp_endpoint);
@@ -117,6 +134,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_listeners_are_sorted_and_bounded),
+		cmocka_unit_test(test_a_member_has_its_awaited_high_port_among_many),
 		cmocka_unit_test(test_rule),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

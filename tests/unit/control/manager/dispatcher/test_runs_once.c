@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What the leader waits for before it goes on: a daemon whose machine answers, and the ports of a member. */
+#include "control/manager/admission/admission.h"
 #include "control/manager/store/availability.h"
 #include "tests/support/presence_world.h"
 
@@ -455,6 +456,117 @@ static void any_port_stands_in_for_one_that_the_kernel_chose(void **)
 	assert_int_equal(awaited_with(c, 1, (uint32_t[]){ 42000, 0 }), 0);
 }
 
+static struct cluster *cluster_at_level(unsigned level)
+{
+	struct cluster *c = cluster(3);
+	for (int k = 0; k < c->nodes; k++)
+		WORLD_EDIT(&c->w, STORE_NODE, c->id[k].s, struct md_node, n, n->description.level = level);
+	lead(c);
+	return c;
+}
+
+static void update(struct cluster *c)
+{
+	world_update(&c->w, "db", image2);
+	run(c, SEC);
+}
+
+static void a_member_without_a_network_awaits_its_ports_if_its_node_reports_them(void **)
+{
+	struct cluster *c = cluster_at_level(STORE_LEVEL_DATA);
+	start(c, "db", 1, is_member);
+	report_ports(c, task_of(&c->w, "db", 0), (uint32_t[]){ 80, 0 });
+	update(c);
+	assert_int_equal(awaited_with(c, 1, (uint32_t[]){ 0 }), 80);
+
+	WORLD_EDIT(&c->w, STORE_NODE, task_of(&c->w, "db", 1)->node.s, struct md_node, n, n->description.level--);
+	assert_int_equal(awaited_with(c, 1, (uint32_t[]){ 0 }), 0);
+}
+
+static void a_high_port_counts_if_two_tasks_have_had_it(void **)
+{
+	struct cluster *c = cluster_at_level(STORE_LEVEL_DATA);
+	start(c, "db", 2, is_member);
+	report_ports(c, task_of(&c->w, "db", 0), (uint32_t[]){ 9100, 41000, 50051, 0 });
+	report_ports(c, task_of(&c->w, "db", 1), (uint32_t[]){ 9100, 42000, 50051, 0 });
+	update(c);
+
+	assert_int_equal(awaited_with(c, 2, (uint32_t[]){ 9100, 43000, 0 }), 50051);
+	assert_int_equal(awaited_with(c, 2, (uint32_t[]){ 9100, 50051, 0 }), 0);
+}
+
+static void a_high_port_counts_if_the_image_or_the_label_names_it(void **)
+{
+	struct cluster *c = cluster_at_level(STORE_LEVEL_DATA);
+	start(c, "db", 1, is_member);
+	report_ports(c, task_of(&c->w, "db", 0), (uint32_t[]){ 9100, 41000, 50051, 0 });
+	WORLD_EDIT(&c->w, STORE_TASK, task_of(&c->w, "db", 0)->meta.id, struct md_task, t,
+	           t->status.listens.v[2].published = 50051);
+	update(c);
+
+	assert_int_equal(awaited_with(c, 1, (uint32_t[]){ 9100, 0 }), 50051);
+	label(c, "db", "mesh.stateful.ports", "50052");
+	assert_int_equal(awaited_with(c, 1, (uint32_t[]){ 9100, 50051, 0 }), 50052);
+}
+
+static void member_on_host(struct md_service_spec *s)
+{
+	is_member(s);
+	LIST_ADD(&s->task.networks)->target = xstrdup("host");
+}
+
+static void a_new_member_on_the_host_does_not_await_the_port_of_another_slot(void **)
+{
+	struct cluster *c = cluster_at_level(STORE_LEVEL_DATA);
+	start(c, "db", 1, member_on_host);
+	report_ports(c, task_of(&c->w, "db", 0), (uint32_t[]){ 7001, 0 });
+	WORLD_EDIT(&c->w, STORE_SERVICE, world_service(&c->w, "db")->meta.id, struct md_service, s,
+	           s->spec.mode.replicated->replicas.v = 2);
+	run(c, SEC);
+
+	assert_int_equal(awaited_with(c, 1, (uint32_t[]){ 7002, 0 }), 0);
+}
+
+/* The second version of the only member has added the port 9100. */
+static struct cluster *member_with_added_port(void)
+{
+	struct cluster *c = cluster_at_level(STORE_LEVEL_DATA);
+	start(c, "db", 1, member_on_network);
+	report_ports(c, task_of(&c->w, "db", 0), (uint32_t[]){ 80, 81, 0 });
+	update(c);
+	report_ports(c, task_of(&c->w, "db", 1), (uint32_t[]){ 80, 81, 9100, 0 });
+	run(c, 10 * SEC);
+	assert_true(task_of(&c->w, "db", 1)->known);
+	return c;
+}
+
+static void roll_back(struct cluster *c)
+{
+	WORLD_EDIT(&c->w, STORE_SERVICE, world_service(&c->w, "db")->meta.id, struct md_service, s,
+	           admission_swap_specs(s));
+	run(c, SEC);
+}
+
+static void a_rollback_awaits_the_ports_of_its_own_spec(void **)
+{
+	struct cluster *c = member_with_added_port();
+	roll_back(c);
+	assert_int_equal(awaited_with(c, 2, (uint32_t[]){ 80, 0 }), 81);
+	assert_int_equal(awaited_with(c, 2, (uint32_t[]){ 80, 81, 0 }), 0);
+}
+
+static void a_rollback_without_history_awaits_any_port(void **)
+{
+	struct cluster *c = member_with_added_port();
+	struct store_tx *tx = store_tx_new(c->w.s, c->w.now);
+	store_tx_delete(tx, STORE_TASK, task_of(&c->w, "db", 0)->meta.id);
+	assert_int_equal(world_commit(&c->w, tx), 0);
+
+	roll_back(c);
+	assert_int_equal(awaited_with(c, 1, (uint32_t[]){ 0 }), 80);
+	assert_int_equal(awaited_with(c, 1, (uint32_t[]){ 80, 81, 0 }), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -478,6 +590,12 @@ int main(void)
 		T(a_new_leader_starts_no_new_version_beside_a_job_or_a_member),
 		T(a_member_awaits_the_ports_that_belong_to_no_role),
 		T(any_port_stands_in_for_one_that_the_kernel_chose),
+		T(a_member_without_a_network_awaits_its_ports_if_its_node_reports_them),
+		T(a_high_port_counts_if_two_tasks_have_had_it),
+		T(a_high_port_counts_if_the_image_or_the_label_names_it),
+		T(a_new_member_on_the_host_does_not_await_the_port_of_another_slot),
+		T(a_rollback_awaits_the_ports_of_its_own_spec),
+		T(a_rollback_without_history_awaits_any_port),
 #undef T
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
