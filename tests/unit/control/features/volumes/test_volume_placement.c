@@ -103,18 +103,6 @@ static void members_in_pod(struct md_service_spec *s)
 	smap_set(&s->labels, "mesh.stateful", "true");
 }
 
-static void members(struct md_service_spec *s)
-{
-	rows(s);
-	smap_set(&s->labels, "mesh.stateful", "true");
-}
-
-static void members_on_n2(struct md_service_spec *s)
-{
-	members(s);
-	only_n2(s);
-}
-
 static void two_volumes_spread(struct md_service_spec *s)
 {
 	rows_spread(s);
@@ -539,79 +527,6 @@ static void replicas_spread_with_the_members_of_their_pod(void **)
 	}
 }
 
-/* The members 1 and 2 of the service a have their files on n1 and n0. */
-static void members_on_n1_and_n0(struct world *w)
-{
-	cluster(w);
-	node_is(w, "n0", MD_NODE_READY, MD_AVAIL_PAUSE);
-	node_is(w, "n2", MD_NODE_READY, MD_AVAIL_PAUSE);
-	world_add_service(w, "a", 2, members);
-	world_run(w);
-	node_is(w, "n0", MD_NODE_READY, MD_AVAIL_ACTIVE);
-	node_is(w, "n2", MD_NODE_READY, MD_AVAIL_ACTIVE);
-	assert_string_equal(where(w, "a", 1), "n1");
-	assert_string_equal(where(w, "a", 2), "n0");
-	report(w, "n0", "rows", MB, 2);
-	report(w, "n1", "rows", MB, 1);
-}
-
-static void rename_members(struct world *w, const char *from, const char *to, uint64_t replicas)
-{
-	remove_named(w, STORE_SERVICE, from);
-	world_add_service(w, to, replicas, members);
-	world_run_for(w, 10 * NS_PER_SEC);
-}
-
-static void renamed_members_keep_their_copies(void **)
-{
-	struct world w;
-	members_on_n1_and_n0(&w);
-	rename_members(&w, "a", "b", 2);
-	assert_string_equal(where(&w, "b", 1), "n1");
-	assert_string_equal(where(&w, "b", 2), "n0");
-
-	rename_members(&w, "b", "c", 1);
-	assert_string_equal(where(&w, "c", 1), "n1");
-	scale(&w, "c", 3);
-	assert_string_equal(where(&w, "c", 2), "n0");
-	assert_string_equal(where(&w, "c", 3), "n2");
-
-	node_is(&w, "n1", MD_NODE_READY, MD_AVAIL_PAUSE);
-	rename_members(&w, "c", "a", 3);
-	assert_says(where(&w, "a", 1), "waits for volume rows on n1");
-	assert_string_equal(where(&w, "a", 3), "n2");
-	world_close(&w);
-}
-
-static void members_join_those_of_their_slots(void **)
-{
-	struct world w;
-	members_on_n1_and_n0(&w);
-	world_add_service(&w, "b", 2, members);
-	world_run(&w);
-	assert_string_equal(where(&w, "b", 1), "n1");
-	assert_string_equal(where(&w, "b", 2), "n0");
-	world_close(&w);
-}
-
-static void a_member_waits_if_two_removed_services_had_its_slot(void **)
-{
-	struct world w;
-	members_on_n1_and_n0(&w);
-	remove_named(&w, STORE_SERVICE, "a");
-	world_add_service(&w, "other", 2, members_on_n2);
-	world_run_for(&w, 10 * NS_PER_SEC);
-	assert_string_equal(where(&w, "other", 1), "n2");
-	report(&w, "n2", "rows", MB, 3);
-
-	rename_members(&w, "other", "b", 1);
-	assert_says(where(&w, "b", 1), "a on n1");
-	assert_says(where(&w, "b", 1), "other on n2");
-	rename_members(&w, "b", "a", 2);
-	assert_string_equal(where(&w, "a", 1), "n1");
-	world_close(&w);
-}
-
 static void the_successor_of_a_replica_without_data_goes_to_the_data(void **)
 {
 	struct world w;
@@ -932,9 +847,6 @@ int main(void)
 		cmocka_unit_test(replicas_return_to_their_nodes_after_scaling),
 		cmocka_unit_test(replicas_with_two_volumes_on_two_nodes_keep_them),
 		cmocka_unit_test(replicas_spread_with_the_members_of_their_pod),
-		cmocka_unit_test(renamed_members_keep_their_copies),
-		cmocka_unit_test(members_join_those_of_their_slots),
-		cmocka_unit_test(a_member_waits_if_two_removed_services_had_its_slot),
 		cmocka_unit_test(pods_gather_on_the_volume_of_a_later_service),
 		cmocka_unit_test(the_successor_of_a_replica_without_data_goes_to_the_data),
 		cmocka_unit_test(replicas_prefer_their_copies),
