@@ -251,6 +251,7 @@ int main(void)
 		cmocka_unit_test(only_a_machine_that_is_gone_is_replaced),
 		cmocka_unit_test(nothing_fails_over_without_a_fence),
 		cmocka_unit_test(a_stale_standby_does_not_take_over),
+		cmocka_unit_test(the_next_pass_counts_after_a_clock_was_far_ahead),
 		cmocka_unit_test(a_clock_that_is_set_back_a_little_makes_no_standby_younger),
 		cmocka_unit_test(a_standby_of_unknown_age_does_not_take_over),
 		cmocka_unit_test(the_lost_copy_goes_on_if_no_task_has_run_on_the_standby),

@@ -190,6 +190,22 @@ static void set_clock_back(struct moves *x, int seconds)
 		x->nodes[k].presence.heard_at = x->w.now;
 }
 
+static void the_next_pass_counts_after_a_clock_was_far_ahead(void **)
+{
+	struct moves x;
+	int standby = with_standby(&x, "auto");
+	struct store_tx *ahead = store_tx_new(x.w.s, x.w.now + 3600 * NS_PER_SEC);
+	STORE_EACH(x.w.s, STORE_VOLUME, struct md_volume, v)
+		store_tx_touch_version(ahead, store_tx_edit(ahead, STORE_VOLUME, v->meta.id));
+	assert_int_equal(world_commit(&x.w, ahead), 0);
+
+	run_s(&x, 30);
+	lose_machine(&x, 0);
+	run_s(&x, 30);
+	assert_that(&x, runs_on(&x, "db", 1) == standby);
+	moves_close(&x);
+}
+
 static void a_clock_that_is_set_back_a_little_makes_no_standby_younger(void **)
 {
 	for (int leader_changes = 0; leader_changes < 2; leader_changes++) {

@@ -17,11 +17,16 @@ static struct md_volume_copy *edit_copy(struct store_tx *tx, const char *name, c
 
 /* ---- the clock ---- */
 
+/* This manager may have been stopped while the clock was set back, so its own count may be too low then. */
+static bool is_from_the_future(const struct mover *mv, const struct md_volume *stored)
+{
+	return stored->meta.updated_at > mv->now + CLOCK_SLACK_NS;
+}
+
 /* Returns the seen_at that gives the standby its age by today's wall clock. */
 static int64_t true_seen_at(const struct mover *mv, const struct md_volume *stored, const struct md_volume_copy *c)
 {
-	/* This manager may have been stopped while the clock was set back, so its own count may be too low. */
-	if (stored->meta.updated_at > mv->now + CLOCK_SLACK_NS)
+	if (is_from_the_future(mv, stored))
 		return FAILOVER_AGE_UNKNOWN;
 
 	const struct standby_ages *ages = mv->orch->standby_ages;
@@ -43,6 +48,10 @@ void failover_correct_ages(struct mover *mv)
 			int64_t seen_at = true_seen_at(mv, stored, c);
 			if (seen_at != c->seen_at)
 				edit_copy(mv->tx, stored->name, c->node.s)->seen_at = seen_at;
+
+			/* A pass does not change the volume's time, and the next one must count again. */
+			if (is_from_the_future(mv, stored))
+				store_tx_touch_version(mv->tx, volume_edit(mv->tx, stored->name));
 		}
 	}
 }
