@@ -58,7 +58,7 @@ PARTS_MORE = {"addresses": ["parts/nat/hello.h"], "egress": ["drivers/nft/rules.
 def below(layer: str) -> list[str]:
     """That layer of the data plane, and those below it."""
     layers = [f"dataplane/{name}" for name in LAYERS[:LAYERS.index(layer) + 1]]
-    return ["base/", "bpf/abi.h", "bpf/observe/refusals_abi.h", "bpf/outcomes/abi.h", "dataplane/dp.h", *layers, *(["dataplane/drivers/driver.h"] if layer == "node/" else [])]
+    return ["base/", "bpf/abi.h", "bpf/observe/refusals_abi.h", "bpf/outcomes/abi.h", "bpf/published/shared_abi.h", "dataplane/dp.h", *layers, *(["dataplane/drivers/driver.h"] if layer == "node/" else [])]
 
 
 # Folder -> prefixes that its files may include. The longest matching folder counts.

@@ -9,6 +9,8 @@
 
 static __always_inline int from_lo_path(struct __sk_buff *skb)
 {
+	if (is_from_others(skb))
+		return from_others(skb);
 	return to_inbound(skb, ENTRY_LO, NULL);
 }
 

@@ -17,6 +17,8 @@ static __always_inline int from_uplink_path(struct __sk_buff *skb)
 		return TC_ACT_UNSPEC;
 	if (is_bare(skb) && !add_ethernet(skb))
 		return TC_ACT_UNSPEC;
+	if (is_shared(skb) && is_for_program(skb))
+		return to_others(skb);
 	if (is_tunnelled(skb) && decapsulate(skb, &a))
 		return to_inbound(skb, ENTRY_UPLINK, &a);
 	/* A switch floods frames for a machine that it has not seen lately, and every node has the cluster's addresses. */

@@ -89,7 +89,7 @@ int xdp_answer6(ctx_t *ctx)
 	struct abi_runtime *rt = runtime_of();
 	struct out_link out;
 
-	if ((void *)(ip + 1) + sizeof(struct tcphdr) > end || by_device(rt) || !rt->ingress_vni ||
+	if ((void *)(ip + 1) + sizeof(struct tcphdr) > end || by_device(rt) || is_shared(ctx) || !rt->ingress_vni ||
 	    !is_outer(ctx, outer, data + OUTER_UDP, vx) || vx->vni != bpf_htonl(rt->ingress_vni << 8))
 		return CTX_PASS;
 	__be32 node = outer->saddr;

@@ -10,6 +10,7 @@
 #pragma once
 
 #include "bpf/balance/lb.h"
+#include "bpf/published/shared.h"
 
 #define TC_INDEX_TAG 0x6d00
 #define TCP_FLAGS_OFF 13
@@ -71,8 +72,7 @@ static __always_inline int clear_ack_number(struct __sk_buff *skb, const struct 
 	return (int)bpf_l4_csum_replace(skb, L4_OFF(p) + offsetof(struct tcphdr, check), old, 0, sizeof(old));
 }
 
-static __always_inline int to_firewall(struct __sk_buff *skb, const struct abi_runtime *rt, struct packet *p,
-                                       __be16 port)
+static __always_inline int to_firewall(struct __sk_buff *skb, struct packet *p, __be16 port)
 {
 	if (!is_tagged(skb)) {
 		skb->tc_index = TC_INDEX_TAG | p->tcp;
@@ -80,7 +80,7 @@ static __always_inline int to_firewall(struct __sk_buff *skb, const struct abi_r
 			return drop(DROP_NAT);
 		event(FIREWALL);
 		/* With br_netfilter a bridge has run PREROUTING, and the stack skips it unless the packet comes in anew. */
-		if (rt->bridges >> (skb->ifindex % 64) & 1)
+		if (is_on_bridge(skb))
 			return (int)bpf_redirect(skb->ifindex, BPF_F_INGRESS);
 	}
 	skb->priority = ABI_FIREWALL_PRIORITY | bpf_ntohs(port);
@@ -91,6 +91,8 @@ static __always_inline int from_firewall(struct __sk_buff *skb, struct packet *p
 {
 	struct abi_admitted a = { .since_ns = bpf_ktime_get_coarse_ns() };
 
+	if (skb->tc_index == TC_INDEX_RETURNED) /* it has passed other tc programs, not the rules */
+		return DIALLED;
 	if (p->proto == IPPROTO_TCP && is_tagged(skb) && set_tcp_flags(skb, p, (__u8)skb->tc_index))
 		return drop(DROP_NAT);
 	if (!is_tagged(skb) && ack_number(skb, p) && set_tcp_flags(skb, p, TCP_ACK))
@@ -112,14 +114,19 @@ TC_GLOBAL_SUBPROG int ask_firewall(ctx_t *ctx, struct packet *p, __be16 port)
 		return CTX_DROP;
 	struct abi_choice_key k = choice_key(p);
 #ifdef MESH_XDP
-	(void)ctx, (void)port;
-	return is_admitted(p, &k) ? DIALLED : CTX_PASS;
+	(void)port;
+	return is_admitted(p, &k) && !is_shared(ctx) ? DIALLED : CTX_PASS;
 #else
 	struct abi_runtime *rt = runtime_of();
 
 	if (ctx->ifindex == rt->firewall_ifindex)
 		return from_firewall(ctx, p, &k);
 	/* A tagged packet is on its way already, and has other flags than its own. */
-	return !is_tagged(ctx) && is_admitted(p, &k) ? DIALLED : to_firewall(ctx, rt, p, port);
+	if (is_tagged(ctx) || !is_admitted(p, &k))
+		return to_firewall(ctx, p, port);
+	if (!is_shared(ctx))
+		return DIALLED;
+	/* Conntrack puts fragments together on the way through the firewall. */
+	return p->first ? to_firewall(ctx, p, port) : to_others(ctx);
 #endif
 }

@@ -254,6 +254,27 @@ static __always_inline long open_up(struct __sk_buff *skb, bool six)
 	       bpf_skb_adjust_room(skb, -OUTER_LEN - longer, BPF_ADJ_ROOM_MAC, DECAP_FLAGS);
 }
 
+/* Would from_uplink take this packet of another node itself, and not leave it to the VXLAN device? */
+GLOBAL_SUBPROG int is_for_program(struct __sk_buff *skb)
+{
+	struct abi_label_key label;
+	struct iphdr ip;
+
+	if (runtime_of()->via_device || skb->pkt_type == PACKET_OTHERHOST)
+		return false;
+	if (!is_tunnelled(skb))
+		return is_tcp_to_tunnel_port(skb) && read_label(skb, &label, &ip);
+
+	pull(skb, OUTER_LEN + ETH_HLEN + sizeof(struct iphdr) + sizeof(struct tcphdr));
+	void *data = data_of(skb);
+	struct vxlan_head *vx = data + OUTER_VXLAN;
+	struct ethhdr *eth = data + OUTER_LEN;
+	struct iphdr *inner = (void *)(eth + 1);
+
+	return (void *)(inner + 1) <= end_of(skb) && is_outer(skb, data + IP_OFF, data + OUTER_UDP, vx) &&
+	       may_open(skb, eth, inner, bpf_ntohl(vx->vni) >> 8, false);
+}
+
 /* True: skb was tunnelled to this node and is now the inner frame. False: it is unchanged. */
 static __always_inline bool decapsulate(struct __sk_buff *skb, struct arrival *a)
 {

@@ -67,22 +67,13 @@ static bool runs_ebpf(const struct meshd *m)
 static void check_chain(struct findings *out, const char *link, unsigned ifindex)
 {
 	struct dp_chain chain;
-	if (dp_chain_read(ifindex, &chain) || !chain.attached || !*chain.other)
+	if (dp_chain_read(ifindex, &chain) || !chain.attached || chain.first)
 		return;
 
-	if (chain.first)
-		finding_add(
-			out, FINDING_WARNING, FOUND_LINK, NULL,
-			"if it has to shape or count all packets: meshd --data-plane nft",
-			"%s on %s sees only the first packet of each flow to a published port, and no tunnel packets",
-			chain.other, link);
-	else
-		finding_add(
-			out, FINDING_ERROR, FOUND_LINK, NULL,
-			"give a filter a pref above 1, or: meshd --data-plane nft",
-			"%s on %s runs before meshd's tc program: the packets that it accepts or redirects reach no "
-			"published port",
-			chain.other, link);
+	finding_add(out, FINDING_ERROR, FOUND_LINK, NULL, "give a filter a pref above 1, or: meshd --data-plane nft",
+	            "%s on %s runs before meshd's tc program: the packets that it accepts or redirects reach no "
+	            "published port",
+	            chain.other, link);
 }
 
 /* The programs read packets with an Ethernet header or with none (bpf/published/bare.h). */

@@ -6,6 +6,7 @@
 
 #include <bpf/bpf.h>
 
+#include "bpf/published/shared_abi.h"
 #include "dataplane/drivers/ebpf/internal.h"
 
 #define TCX_PROGRAMS_MAX 64 /* the kernel's limit */
@@ -13,6 +14,13 @@
 bool chain_is_ours(const struct tc_filter *f)
 {
 	return f->handle == FILTER_HANDLE && streq(f->kind, "bpf");
+}
+
+void ebpf_set_shared(struct ebpf *e, uint32_t links)
+{
+	uint32_t protocols = e->runtime->firewall & ~ABI_SHARED_BITS;
+
+	__atomic_store_n(&e->runtime->firewall, protocols | links, __ATOMIC_RELEASE);
 }
 
 static void note_ours(struct dp_chain *c)

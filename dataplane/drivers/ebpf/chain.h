@@ -20,5 +20,8 @@ enum { FILTER_HANDLE = 0x6d65, FILTER_PRIORITY = 0x6d65 };
 
 bool chain_is_ours(const struct tc_filter *f);
 
+/* Has our packets pass the other programs of these uplinks, a set of ABI_SHARED_BIT. Call ebpf_set_firewall() first. */
+void ebpf_set_shared(struct ebpf *e, uint32_t links);
+
 /* Puts our program before all others, or back if it is gone. It stays attached meanwhile, and on failure. -errno. */
 [[nodiscard]] int ebpf_go_first(struct ebpf *e, unsigned ifindex);

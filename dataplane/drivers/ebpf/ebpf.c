@@ -2,6 +2,7 @@
 #include <netinet/in.h>
 #include <stdio.h>
 
+#include "bpf/published/shared_abi.h"
 #include "dataplane/drivers/ebpf/internal.h"
 
 static struct ebpf_network *network_of(const struct ebpf *e, uint32_t vni)
@@ -97,7 +98,9 @@ void ebpf_set_firewall(struct ebpf *e, bool ipv4, bool ipv6, unsigned ifindex)
 	if (ipv4 || ipv6)
 		growth_prepare(e, TABLE_ADMITTED);
 	e->runtime->firewall_ifindex = ifindex;
-	__atomic_store_n(&e->runtime->firewall, (ipv4 ? FIREWALL_IPV4 : 0) | (ipv6 ? FIREWALL_IPV6 : 0),
+
+	uint32_t shared = ipv4 ? e->runtime->firewall & ABI_SHARED_BITS : 0;
+	__atomic_store_n(&e->runtime->firewall, shared | (ipv4 ? FIREWALL_IPV4 : 0) | (ipv6 ? FIREWALL_IPV6 : 0),
 	                 __ATOMIC_RELEASE);
 }
 

@@ -224,8 +224,10 @@ static void set_ruled(struct firewall_part *self, unsigned protocols)
 	struct node *node = self->node;
 	static const char *const names[] = { "none", "IPv4", "IPv6", "IPv4,IPv6" };
 
-	if (!node->driver->routes)
+	if (!node->driver->routes) {
 		ebpf_set_firewall(node->ebpf, protocols & FW_IPV4, protocols & FW_IPV6, (unsigned)self->in_ifindex);
+		uplinks_share(self->uplinks);
+	}
 	if (protocols == node->ruled)
 		return;
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "bpf/abi.h"
+#include "bpf/published/shared_abi.h"
 #include "dataplane/dp.h"
 #include "dataplane/nftables/compare.h"
 #include "dataplane/nftables/compile.h"
@@ -23,6 +24,15 @@ static struct names names_of(const char *mark, bool six)
 	struct names n = { .six = six, .ip = six ? "ip6" : "ip" };
 	snprintf(n.table, sizeof(n.table), "%s_fw", mark);
 	return n;
+}
+
+/* Takes back the packets that have passed the tc programs of others, before any rule of the machine sees them. */
+static void put_way_back(struct buf *out, const struct names *n)
+{
+	buf_printf(out,
+	           "chain back {\n type filter hook prerouting priority -100000; policy accept;\n"
+	           " meta priority & 0xffff0000 == 0x%08x dup to %s drop\n}\n",
+	           ABI_SHARED_PRIORITY, n->six ? "::1" : "127.0.0.1");
 }
 
 static void put_way_in(struct buf *out, const struct names *n, const char *device)
@@ -79,6 +89,7 @@ static char *table_text(const struct names *n, const char *device, bool timeouts
 	struct buf out = { 0 };
 	put_removal(&out, n);
 	buf_printf(&out, "table %s %s {\n", n->ip, n->table);
+	put_way_back(&out, n);
 	put_way_in(&out, n, device);
 	put_way_out(&out, n, device, timeouts);
 	buf_puts(&out, "}\n");

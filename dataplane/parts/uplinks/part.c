@@ -3,13 +3,14 @@
 #include "dataplane/parts/uplinks/part.h"
 
 #include "base/os/log.h"
+#include "bpf/published/shared_abi.h"
 #include "dataplane/drivers/ebpf/chain.h"
 #include "dataplane/parts/part.h"
 #include "dataplane/wire/wire_lan.h"
 
 struct uplinks_part {
 	struct node *node;
-	bool shared;
+	uint32_t shared; /* the ABI_SHARED_BIT of each uplink that has tc programs of others */
 };
 
 static bool has_int(const int *v, size_t n, int x)
@@ -47,17 +48,19 @@ static bool is_uplink(const struct node *node, const struct dump *l, const struc
 static bool keep_first(struct uplinks_part *self, bool empty_too)
 {
 	struct node *node = self->node;
-	bool moved = false, shared = false;
+	bool moved = false;
+	uint32_t shared = 0;
 	if (node->driver->routes)
 		return false;
 
 	VEC_EACH(&node->uplinks, const int, ifindex) {
 		struct dp_chain chain;
 		if (dp_chain_read((unsigned)*ifindex, &chain)) {
-			shared |= self->shared;
+			shared |= self->shared & ABI_SHARED_BIT(*ifindex);
 			continue;
 		}
-		shared |= *chain.other != '\0';
+		if (*chain.other)
+			shared |= ABI_SHARED_BIT(*ifindex);
 		if (!*chain.other && !empty_too)
 			continue;
 		/* doctor reports a program that stays before ours. */
@@ -70,7 +73,12 @@ static bool keep_first(struct uplinks_part *self, bool empty_too)
 
 bool uplinks_are_shared(const struct uplinks_part *self)
 {
-	return self->shared;
+	return self->shared != 0;
+}
+
+void uplinks_share(const struct uplinks_part *self)
+{
+	ebpf_set_shared(self->node->ebpf, self->shared);
 }
 
 /* ---- the part ------------------------------------------------------------------------------------- */

@@ -9,6 +9,7 @@ ranges that meshd would choose, and "near" is on a network with public subnets.
 import contextlib
 import functools
 import itertools
+import json
 import re
 import shutil
 import socket
@@ -30,6 +31,7 @@ NEAR, FAR, HOST, FAR_ECHO = 8001, 8002, 8003, 7002
 WAYS = [(v, port, udp) for v in (4, 6) for port in (NEAR, FAR, HOST) for udp in (False, True)]
 TOOLS = ["nft", "legacy"]
 SO_NO_CHECK = 11
+IP_MTU_DISCOVER, ALWAYS_DF, NEVER_DF = 10, 3, 5
 
 
 @dataclass
@@ -320,6 +322,80 @@ def test_clients_on_other_links(site: Site) -> None:
         client.wait_answer(f"198.51.100.{base + 11}", port, source=f"198.51.100.{base + 9}")
         with pytest.raises(TimeoutError):
             client.ask(f"198.51.100.{base + 11}", port, source=f"198.51.100.{base + 66}", seconds=0.2)
+
+
+@contextlib.contextmanager
+def shaper(site: Site, link: str, address: str) -> Iterator[Callable[[], bool]]:
+    """Sends all that arrives on the link through an ifb device. Yields a check that an upload to address passes it whole."""
+    def shaped() -> int:
+        return int(json.loads(site.node.run("tc", "-s", "-j", "qdisc", "show", "dev", "shape").stdout)[0]["bytes"])
+
+    def upload() -> bool:
+        before, data = shaped(), bytes(20000)
+        with site.client.connected(address, FAR_ECHO, seconds=2) as s:
+            for _ in range(20):
+                s.sendall(data)
+                assert s.makefile("rb").read(len(data)) == data
+        directions = 2 if link == "eth0" else 1  # the echo arrives by the tunnel
+        assert shaped() - before > directions * 20 * len(data)
+        return True
+
+    site.node.ip("link add shape type ifb", "link set shape up")
+    try:
+        site.node.run("sh", "-ec", f"""tc qdisc replace dev shape root tbf rate 1gbit burst 16k latency 50ms
+            tc qdisc replace dev {link} clsact
+            tc filter add dev {link} ingress pref 10 protocol all u32 match u32 0 0 action mirred egress redirect dev shape""")
+        wait_for(upload, 20, f"the shaper of {link} to get a whole upload")
+        yield upload
+    finally:
+        site.node.run("tc", "filter", "del", "dev", link, "ingress", "pref", "10", rc=None)
+        site.node.ip("link del shape")
+
+
+@pytest.mark.long
+def test_beside_a_shaper(site: Site) -> None:
+    """The shaper gets all packets, also with XDP, and the rules still get only the first."""
+    site.client.run("ethtool", "-K", "eth0", "tx", "off")  # XDP forwards finished checksums only
+    site.iptables("nft", "-A FORWARD -s BAD -j DROP")
+    with shaper(site, "eth0", NODE[4]) as upload:
+        site.wait_banned()
+        before = site.events("firewall")
+        upload()
+        assert site.events("firewall") == before + 1
+
+        with site.client.connected(NODE[4], FAR, udp=True, seconds=5) as s:
+            s.setsockopt(socket.IPPROTO_IP, IP_MTU_DISCOVER, NEVER_DF)
+            for size in 1, 1450, 3000, 1:
+                s.send(bytes(size))
+                assert s.recv(4000)
+            s.setsockopt(socket.IPPROTO_IP, IP_MTU_DISCOVER, ALWAYS_DF)
+            s.send(bytes(1450))
+            with pytest.raises(OSError, match="too long"):
+                s.recv(4000)
+
+        with site.client.connected(NODE[4], FAR_ECHO, seconds=0.2) as s:
+            site.node.stop()
+            try:
+                site.node.nft("flush ruleset")
+                s.sendall(b"x")
+                with pytest.raises(TimeoutError):  # and no reset
+                    s.recv(1)
+            finally:
+                site.start()
+            s.settimeout(20)
+            assert s.recv(1) == b"x"
+
+
+@pytest.mark.long
+def test_a_shaper_on_other_links(site: Site) -> None:
+    node = site.node
+    node.network.cable(node, "port1", "", site.client, "near1", "198.18.0.9/25")
+    node.network.tun(node, "vpn1", "198.18.0.139/25", site.client, "vpn1", "198.18.0.137/25")
+    node.ip("link add br1 type bridge", "link set port1 master br1")
+    node.set_up("br1", "198.18.0.11/25")
+    for link, address in ("br1", "198.18.0.11"), ("vpn1", "198.18.0.139"):
+        with shaper(site, link, address) as upload:
+            upload()
 
 
 @each_driver

@@ -24,6 +24,27 @@ until printf 'qdisc del dev eth0 parent ffff:fff1\\nqdisc add dev eth0 ingress\\
 tc filter add dev eth0 ingress pref {pref} protocol all u32 match u32 0 0 action mirred egress redirect dev shape
 """
 ACCEPT_ALL = "tc filter add dev eth0 ingress pref 1 bpf bytecode '1,6 0 0 1'"
+FIREWALL = """table inet strict {
+    chain forward { type filter hook forward priority 0; tcp flags != syn drop; }
+    chain output { type filter hook output priority 0; policy drop; oifname { "lo", "eth0" } accept; }
+}"""
+UPLOAD_BYTES = 4_000_000
+SINK = """
+import hashlib, socket
+server = socket.create_server(("", 9000), family=socket.AF_INET6, dualstack_ipv6=True)
+print("up", flush=True)
+while True:
+    with server.accept()[0] as s:
+        s.sendall(hashlib.sha256(s.makefile("rb").read()).digest())
+"""
+UPLOAD = f"""
+import hashlib, os, socket, sys
+data = os.urandom({UPLOAD_BYTES})
+s = socket.create_connection((sys.argv[1], 8080), 10)
+s.sendall(data)
+s.shutdown(socket.SHUT_WR)
+assert s.recv(32) == hashlib.sha256(data).digest()
+"""
 
 
 def make(fresh_lab, tmp_path, tcx):
@@ -67,9 +88,13 @@ def wait_shared(lab, since=0):
     wait_for(lambda: "protocols=IPv4" in lab.log(1, since), 20, "first packets to pass the other program")
 
 
-def shaped(lab, device):
+def shaped(lab, device, unit="packets"):
     queues = json.loads(lab.node_exec(1, "tc", "-s", "-j", "qdisc", "show", "dev", device).stdout)
-    return next(q["packets"] for q in queues if q["kind"] == "tbf")
+    return next(q[unit] for q in queues if q["kind"] == "tbf")
+
+
+def ipv6_address(lab):
+    return re.search(r"inet6 (fd\S+)/", lab.node_exec(1, "ip", "-6", "addr", "show", "dev", "eth0").stdout)[1]
 
 
 def our_prefs(lab):
@@ -96,7 +121,6 @@ def test_a_tcx_program_goes_on_filtering_and_closes_no_port(fresh_lab, tmp_path)
     lab.wait_published(8080, 1)
     kept()
     assert lab.dial(lab.addr(1), 8081) == "dropped"
-    wait_for(lambda: "the tcx program guard on eth0 sees only the first packet" in doctor(lab), 30, "doctor to name it")
 
 
 @pytest.mark.long
@@ -114,18 +138,45 @@ def test_a_shaper_closes_no_port(fresh_lab, tmp_path, tcx):
     kept()
     keep_connections(lab)()
     assert shaped(lab, "shape") >= before[0] + 80 and shaped(lab, "eth0") >= before[1] + 3 * 80
-    six = re.search(r"inet6 (fd\S+)/", lab.node_exec(1, "ip", "-6", "addr", "show", "dev", "eth0").stdout)[1]
+    six = ipv6_address(lab)
     wait_for(lambda: lab.dial(six, 8080) == "open", 20, "the port on IPv6")
 
     lab.verb("kill", 1)
     lab.verb("start", 1)
     lab.wait_nodes()
     kept()
-    assert "the u32 filter with pref 10 on eth0 sees only the first packet" in doctor(lab)
+    assert "u32 filter" not in doctor(lab)
     assert our_prefs(lab) == ([] if tcx else ["9"])
     lab.meshctl(1, "swarm", "leave", "--force")
     wait_for(lambda: not our_prefs(lab), 20, "our filter to go")
     assert "mirred" in lab.node_exec(1, "tc", "filter", "show", "dev", "eth0", "ingress").stdout
+
+
+@pytest.mark.long
+def test_a_shaper_gets_whole_uploads(fresh_lab, tmp_path):
+    lab = make(fresh_lab, tmp_path, tcx=True)
+    lab.meshctl(1, "network", "rm", "ingress", stdin="y\n")
+    overlay(lab, "ingress", "--ingress", "--ipv6")
+    lab.create("--name", "sink", "--constraint", f"node.id=={lab.node_id(1)}", "-p", "8080:9000", "-p", "8081:8000", IMAGE)
+    pid = lab.running("sink")[0]["Status"]["ContainerStatus"]["PID"]
+    sink = lab.spawn(None, "nsenter", "-t", str(pid), "-n", sys.executable, "-c", SINK, stdout=-1)
+    assert sink.stdout.readline() == "up\n"
+    lab.wait_published(8081)
+    lab.node_exec(1, "sh", "-c", SHAPER.format(pref=10))
+    wait_shared(lab)
+    six = ipv6_address(lab)
+    wait_for(lambda: lab.dial(six, 8081) == "open", 20, "the port on IPv6")
+
+    def upload():
+        for address in lab.addr(1), six, lab.addr(2):  # the last one arrives through the tunnel
+            before = shaped(lab, "shape", "bytes")
+            lab.client(sys.executable, "-c", UPLOAD, address)
+            assert UPLOAD_BYTES < shaped(lab, "shape", "bytes") - before < 1.5 * UPLOAD_BYTES, address
+
+    upload()
+    lab.verb("stop", 1)
+    lab.node_exec(1, "nft", FIREWALL)
+    upload()
 
 
 @pytest.mark.long
