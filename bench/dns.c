@@ -15,6 +15,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/filter.h>
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
@@ -509,6 +510,19 @@ static double look_up(const struct server *s, int count)
 	return (now_us() - t0) / count;
 }
 
+/* Returns a socket that swallows SYNs, as a machine does that is gone. */
+static int drop_handshakes(const char *addr)
+{
+	struct sockaddr_in at = port_53(addr);
+	struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
+	const struct sock_fprog program = { 1, &drop };
+	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+	need(fd >= 0 && !setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof(program)), "socket filter");
+	need(!bind(fd, (struct sockaddr *)&at, sizeof(at)) && !listen(fd, 1), addr);
+	return fd;
+}
+
 /* A new process remembers no earlier round. The sockets of ours close a moment after its daemon has ended. */
 static void lose_first_upstream(struct server *s, int r)
 {
@@ -518,6 +532,7 @@ static void lose_first_upstream(struct server *s, int r)
 	need(s->pid > 0, s->name);
 	look_up(s, BEFORE_DEATH);
 
+	CLEAN_CLOSE int gone = drop_handshakes(upstreams[0]);
 	kill(upstream_pids[0], SIGSTOP);
 	waitpid(upstream_pids[0], NULL, WUNTRACED);
 	s->first_us[r] = look_up(s, 1);

@@ -94,4 +94,5 @@ class NameServer:
 
     def on_connection(self) -> None:
         with self.tcp.accept()[0] as s:
-            s.sendall(framed(self.answer(read_framed(s), 65535)))
+            if s.recv(1, socket.MSG_PEEK):  # The resolver also connects only to see whether the machine is there.
+                s.sendall(framed(self.answer(read_framed(s), 65535)))

@@ -125,14 +125,17 @@ struct asked {
 	struct sockaddr_in from;
 };
 
+/* Probes, which ask for the root, get no answer. */
 static inline struct asked read_question(int server)
 {
 	struct asked a;
-	socklen_t len = sizeof(a.from);
-	ssize_t n = recvfrom(server, a.m, sizeof(a.m), 0, (struct sockaddr *)&a.from, &len);
-	if (n < 0)
-		fail_msg("the upstream was not asked");
-	a.n = (size_t)n;
+	do {
+		socklen_t len = sizeof(a.from);
+		ssize_t n = recvfrom(server, a.m, sizeof(a.m), 0, (struct sockaddr *)&a.from, &len);
+		if (n < 0)
+			fail_msg("the upstream was not asked");
+		a.n = (size_t)n;
+	} while (!a.m[12]);
 	return a;
 }
 
@@ -159,7 +162,11 @@ static inline void upstream_send(const struct asked *a, const uint8_t *m, size_t
 
 static inline bool upstream_silent(void)
 {
-	return !poll(&(struct pollfd){ w.up_udp, POLLIN }, 1, 0);
+	uint8_t m[512];
+	while (recv(w.up_udp, m, sizeof(m), MSG_DONTWAIT) > 12)
+		if (m[12])
+			return false;
+	return true;
 }
 
 static inline struct dns_task task_on(const char *network, const struct str_list *nameservers)

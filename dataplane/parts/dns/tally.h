@@ -32,10 +32,10 @@ struct dns_server_tally {
 	struct dns_tally head;
 	uint64_t answers, losses; /* A loss is a try that has ended without an answer. */
 	int64_t answered_at;
-	int64_t listened_at; /* The last try without a client began then. */
-	int64_t needed_at;   /* A lookup of an outside host had it among its servers. */
-	int64_t down_since;  /* It is 0 while the server gets its whole time. */
-	int64_t slowest_ns;  /* Its slowest answer of late has taken so long. */
+	int64_t checked_at; /* It was down, and got a probe then. */
+	int64_t needed_at;  /* A lookup of an outside host had it among its servers. */
+	int64_t down_since; /* It has answered nothing for a whole timeout, or its port is closed. Otherwise this is 0. */
+	uint64_t is_gone;   /* It is down, and its machine has not answered a handshake of TCP either. */
 };
 
 struct dns_tallies {

@@ -125,10 +125,8 @@ def test_a_server_that_knows_only_private_names_is_still_asked_for_them(site: Si
     """The first server has lost its uplink, so it answers nothing else. The second has two public addresses for the private name."""
     site.first.addresses["db.corp.test"] = [OUTSIDE]
     site.second.addresses["db.corp.test"] = ["198.51.100.2", "198.51.100.3"]
-    site.first.only, site.first.delay_s = "db.corp.test", 0.7
+    site.first.only, site.first.delay_s = "db.corp.test", 0.4
     try:
-        assert ask(site.app, "db.corp.test") == 1
-        site.first.delay_s = 0
         for _ in range(2):
             assert ask(site.app, "api.pay.test") == ask(site.app, "db.corp.test") == 1
         assert code(site.app, "nobody.corp.test") == NXDOMAIN

@@ -9,6 +9,8 @@
 #include "base/core/mem.h"
 #include "dataplane/parts/dns/resolver/internal.h"
 
+#define HANDSHAKE_NS (1500 * NS_PER_MS) /* The kernel repeats a SYN after a second. */
+#define PAIR_POLL_NS (2 * NS_PER_MS)
 #define STAND_IN_TTL_S 2 /* An answer in place of a server that is down is cached so long at most. */
 
 /* ---- the list of tries ---- */
@@ -32,15 +34,6 @@ static void fwd_append(struct resolver *s, struct fwd *f)
 	s->fwd_tail = f;
 	if (!s->unasked)
 		s->unasked = f;
-}
-
-/* The try has its socket already, so it goes before those that need one. */
-static void fwd_prepend(struct resolver *s, struct fwd *f)
-{
-	f->prev = NULL;
-	f->next = s->fwd_head;
-	*(s->fwd_head ? &s->fwd_head->prev : &s->fwd_tail) = f;
-	s->fwd_head = f;
 }
 
 static struct fwd *fwd_new(struct resolver *s, struct task *t, const uint8_t *msg, const struct dns_query *q)
@@ -129,7 +122,8 @@ static uint16_t next_id(struct resolver *s)
 static void fwd_try(struct resolver *s, struct fwd *f, unsigned server, int64_t now)
 {
 	f->server = server;
-	f->tcp = f->conn || f->truncated.len;
+	f->tcp = f->conn || f->truncated.len || f->purpose == FWD_HANDSHAKE;
+	f->awaits_pair = false;
 	f->id = next_id(s);
 	dns_put16(f->msg, f->id);
 	f->sent = 0;
@@ -143,11 +137,19 @@ static void fwd_try(struct resolver *s, struct fwd *f, unsigned server, int64_t 
 /* Begins the try at the next server, or ends the question when there have been enough. */
 static void fwd_next(struct resolver *s, struct fwd *f, int64_t now)
 {
-	if (f->only_listens) {
+	enum dns_pair pair = dns_pair_of(s, f, now);
+
+	if (f->purpose != FWD_CLIENT) {
 		fwd_finish(s, f);
 	} else if (f->truncated.len) {
 		memcpy(answer, f->truncated.data, f->truncated.len);
 		fwd_answer(s, f, answer, f->truncated.len, true, now);
+	} else if (pair == PAIR_ANSWERED) {
+		fwd_answer(s, f, answer, put_code(f, DNS_NOERROR), true, now);
+	} else if (pair == PAIR_OPEN) {
+		dns_src_close(s, &f->src);
+		f->awaits_pair = true;
+		f->due = now + PAIR_POLL_NS;
 	} else if (f->tries >= MAX(f->servers.n, 2)) {
 		fwd_fail(s, f, now);
 	} else {
@@ -158,7 +160,7 @@ static void fwd_next(struct resolver *s, struct fwd *f, int64_t now)
 }
 
 /* Asks for the name servers of the root, because the client's name may be a private one. */
-static void probe(struct resolver *s, const struct fwd *of, unsigned server, int64_t now)
+static void probe(struct resolver *s, const struct fwd *of, unsigned server, enum fwd_purpose purpose, int64_t now)
 {
 	static const uint8_t question[] = { 0, 0, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 2, 0, 1 };
 	struct dns_query q;
@@ -166,8 +168,19 @@ static void probe(struct resolver *s, const struct fwd *of, unsigned server, int
 		return;
 
 	struct fwd *f = fwd_new(s, of->task, question, &q);
-	f->only_listens = true;
+	f->purpose = purpose;
 	fwd_try(s, f, server, now);
+}
+
+/* A question shows whether a server that is down is back, and a handshake whether its machine is there. */
+static void check_server(struct resolver *s, const struct fwd *of, unsigned server, int64_t now)
+{
+	if (!dns_health_claim_check(dns_health(s, &of->servers, server, now), now))
+		return;
+
+	probe(s, of, server, FWD_PROBE, now);
+	if (server + 1 < of->servers.n)
+		probe(s, of, server, FWD_HANDSHAKE, now);
 }
 
 void dns_fwd_start(struct resolver *s, struct task *t, struct conn *c, const struct sockaddr_in *client,
@@ -184,29 +197,41 @@ void dns_fwd_start(struct resolver *s, struct task *t, struct conn *c, const str
 		struct dns_server_tally *h = dns_health(s, &f->servers, i, now);
 		if (dns_asks_outside_host(q))
 			h->needed_at = now;
-		/* No question reaches a later server while the first one answers, so only a probe shows that it is back. */
-		if (i && h->down_since && dns_health_claim_listener(h, now))
-			probe(s, f, i, now);
+		if (h->down_since)
+			check_server(s, f, i, now);
 	}
 }
 
-/* The questions that wait for the server of f get less time. */
 static void mark_down(struct resolver *s, const struct fwd *f, int64_t now)
 {
 	struct dns_server_tally *h = dns_health(s, &f->servers, f->server, now);
+	if (!h->down_since)
+		h->down_since = now;
+}
+
+/* The questions that wait for the server of f get less time, or their whole time back. */
+static void set_gone(struct resolver *s, const struct fwd *f, bool gone, int64_t now)
+{
+	struct dns_server_tally *h = dns_health(s, &f->servers, f->server, now);
 	uint64_t key = h->head.key;
-	if (h->down_since)
+	if (h->is_gone == gone)
 		return;
 
-	h->down_since = now;
+	h->is_gone = gone;
 	for (struct fwd *other = s->fwd_head; other; other = other->next)
-		if (other->src.fd >= 0 && other->servers.keys[other->server] == key)
+		if (other->purpose == FWD_CLIENT && other->src.fd >= 0 && other->servers.keys[other->server] == key)
 			other->due = other->sent_at + dns_health_patience(s, other);
+}
+
+static void end_handshake(struct resolver *s, struct fwd *f, bool reached, int64_t now)
+{
+	fwd_finish(s, f);
+	set_gone(s, f, !reached && dns_health(s, &f->servers, f->server, now)->down_since, now);
 }
 
 static void note_loss(struct resolver *s, const struct fwd *f, int64_t now)
 {
-	if (!f->only_listens)
+	if (f->purpose == FWD_CLIENT)
 		dns_health(s, &f->servers, f->server, now)->losses++;
 }
 
@@ -272,13 +297,17 @@ static void take_batch(struct resolver *s, uint32_t opened, const int *fds, int6
 		f->awaits = NULL;
 		if (has_ended(f))
 			continue;
+		if (fd < 0 && f->purpose == FWD_HANDSHAKE) {
+			end_handshake(s, f, true, now); /* Questions fail at once too. */
+			continue;
+		}
 		if (fd < 0) {
 			fwd_refused(s, f, now);
 			continue;
 		}
 		f->src.fd = TAKE_FD(fd);
 		f->sent_at = now;
-		f->due = now + dns_health_patience(s, f);
+		f->due = now + (f->purpose == FWD_HANDSHAKE ? HANDSHAKE_NS : dns_health_patience(s, f));
 		f->left = true;
 		dns_watch(s, &f->src, f->tcp ? EPOLLOUT : EPOLLIN, EPOLL_CTL_ADD);
 	}
@@ -349,11 +378,14 @@ static bool fwd_take(struct resolver *s, struct fwd *f, const uint8_t *msg, size
 		return false;
 
 	dns_health_answered(s, f, now);
-	if (f->only_listens)
+	set_gone(s, f, false, now);
+	if (f->purpose != FWD_CLIENT)
 		fwd_finish(s, f);
-	if (f->only_listens || fwd_again(s, f, &r, now))
+	if (f->purpose != FWD_CLIENT || fwd_again(s, f, &r, now))
 		return true;
 
+	if (r.rcode == DNS_NOERROR && dns_get16(msg + 6))
+		dns_pair_note(s, f, r.ttl, now);
 	if (r.len > 12) {
 		n = r.len;
 		memcpy(answer, msg, n);
@@ -426,11 +458,22 @@ static bool fwd_tcp_read(struct resolver *s, struct fwd *f, int64_t now)
 	}
 }
 
+/* A machine that refuses the connection is there too. */
+static bool has_reached_machine(int fd)
+{
+	char byte;
+	return recv(fd, &byte, 1, MSG_DONTWAIT) >= 0 || errno == EAGAIN || errno == ECONNREFUSED || errno == ECONNRESET;
+}
+
 /* The event may be of an earlier try, which another event of this round has ended. */
 void dns_fwd_on_event(struct resolver *s, struct fwd *f, uint32_t events, int64_t now)
 {
 	if (f->src.fd < 0)
 		return;
+	if (f->purpose == FWD_HANDSHAKE) {
+		end_handshake(s, f, has_reached_machine(f->src.fd), now);
+		return;
+	}
 	if (!f->tcp) {
 		on_fwd_udp(s, f, now);
 		return;
@@ -446,39 +489,15 @@ void dns_fwd_on_event(struct resolver *s, struct fwd *f, uint32_t events, int64_
 
 /* ---- time ---- */
 
-/* Keeps the socket of a try that ends early, because only a late answer shows that its server is slow and not down. */
-static void listen_on(struct resolver *s, struct fwd *of, int64_t now)
-{
-	if (of->tcp || !dns_health_claim_listener(dns_health(s, &of->servers, of->server, now), now))
-		return;
-
-	struct fwd *f = XNEW(struct fwd);
-	*f = (struct fwd){ .src = { SRC_FWD, TAKE_FD(of->src.fd) },
-		           .task = of->task,
-		           .only_listens = true,
-		           .q = of->q,
-		           .servers = of->servers,
-		           .server = of->server,
-		           .id = of->id,
-		           .sent_at = of->sent_at,
-		           .due = of->sent_at + dns_health_whole_time(s, of->task) };
-	f->task->n_forwards++;
-	s->n_forwards++;
-	fwd_prepend(s, f);
-	dns_watch(s, &f->src, EPOLLIN, EPOLL_CTL_MOD);
-}
-
 /* A try that has waited for the opener says nothing about its server. One that has answered another try is not down. */
 static void fwd_timeout(struct resolver *s, struct fwd *f, int64_t now)
 {
-	if (!f->only_listens)
+	if (f->purpose == FWD_CLIENT)
 		dns_count(s, DNS_N_TIMEOUTS);
 
 	if (f->src.fd >= 0) {
 		note_loss(s, f, now);
-		if (now - f->sent_at < dns_health_whole_time(s, f->task))
-			listen_on(s, f, now);
-		else if (dns_health(s, &f->servers, f->server, now)->answered_at < f->sent_at)
+		if (dns_health(s, &f->servers, f->server, now)->answered_at < f->sent_at)
 			mark_down(s, f, now);
 	}
 	fwd_next(s, f, now);
@@ -500,10 +519,11 @@ void dns_fwd_expire(struct resolver *s, int64_t now)
 		if (has_ended(f) || now < f->due)
 			continue;
 
-		/* The server may have answered another try since this one got its short time. */
-		if (f->src.fd >= 0)
-			f->due = f->sent_at + dns_health_patience(s, f);
-		if (now >= f->due)
+		if (f->awaits_pair)
+			fwd_next(s, f, now);
+		else if (f->purpose == FWD_HANDSHAKE)
+			end_handshake(s, f, f->src.fd < 0, now);
+		else
 			fwd_timeout(s, f, now);
 	}
 }

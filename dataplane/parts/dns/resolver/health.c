@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Says how long a question waits for an upstream server. Each question goes to the servers in their order, because only the first
- * may know a private name. A server that has been silent for its whole time is down, and gets less time until it answers again.
+ * may know a private name. A server that has been silent for its whole time is down. It gets less time only if its machine is
+ * gone, because one that has lost only its uplink is silent for other names too.
  */
-#include <sys/param.h>
-
 #include "dataplane/parts/dns/resolver/internal.h"
 
-#define TIMEOUT_S 5                   /* This is the default of resolv.conf(5). */
-#define DOWN_MIN_NS (200 * NS_PER_MS) /* A server without its uplink answers for its own names within this time. */
-#define LISTEN_EVERY_NS NS_PER_SEC
+#define TIMEOUT_S 5               /* This is the default of resolv.conf(5). */
+#define GONE_NS (200 * NS_PER_MS) /* A firewall may drop only the handshakes of a server that answers. */
+#define CHECK_EVERY_NS NS_PER_SEC
 
 struct dns_server_tally *dns_health(struct resolver *s, const struct dns_servers *all, unsigned server, int64_t now)
 {
@@ -38,12 +37,10 @@ static bool has_later_server_up(const struct resolver *s, const struct fwd *f)
 
 int64_t dns_health_patience(const struct resolver *s, const struct fwd *f)
 {
-	const struct dns_server_tally h = health_get(s, &f->servers, f->server);
-	int64_t whole = dns_health_whole_time(s, f->task);
-	if (!h.down_since || f->only_listens || !has_later_server_up(s, f))
-		return whole;
-
-	return MIN(whole, MAX(DOWN_MIN_NS, 2 * h.slowest_ns));
+	bool is_gone = health_get(s, &f->servers, f->server).is_gone;
+	if (is_gone && f->purpose == FWD_CLIENT && has_later_server_up(s, f))
+		return GONE_NS;
+	return dns_health_whole_time(s, f->task);
 }
 
 bool dns_health_earlier_stay_down(const struct resolver *s, const struct fwd *f, int64_t now)
@@ -60,18 +57,16 @@ void dns_health_answered(struct resolver *s, const struct fwd *f, int64_t now)
 {
 	struct dns_server_tally *h = dns_health(s, &f->servers, f->server, now);
 
-	h->answers += !f->only_listens;
+	h->answers += f->purpose == FWD_CLIENT;
 	h->answered_at = now;
 	h->down_since = 0;
-	/* Each answer makes the earlier ones count a sixteenth less. */
-	h->slowest_ns = MAX(now - f->sent_at, h->slowest_ns - h->slowest_ns / 16);
 }
 
-bool dns_health_claim_listener(struct dns_server_tally *h, int64_t now)
+bool dns_health_claim_check(struct dns_server_tally *h, int64_t now)
 {
-	if (now - h->listened_at < LISTEN_EVERY_NS)
+	if (now - h->checked_at < CHECK_EVERY_NS)
 		return false;
 
-	h->listened_at = now;
+	h->checked_at = now;
 	return true;
 }

@@ -2,7 +2,7 @@
 /*
  * Role: what the files of the resolver share. Each calls only those declared above it: io.c (sockets), notes.c (what it
  *       remembers of answers), answer.c (answers from zones and cache), held.c (answers that wait for the daemon), health.c
- *       (which servers answer), forward.c (questions to those), orders.c (the daemon's messages), conn.c (clients that ask
+ *       (which servers answer), pairs.c (the two questions for a host), forward.c (questions to those), orders.c (the daemon's messages), conn.c (clients that ask
  *       over TCP), main.c (the loop).
  */
 #pragma once
@@ -54,11 +54,17 @@ struct conn {
 	struct conn *prev, *next;
 };
 
+enum fwd_purpose {
+	FWD_CLIENT,
+	FWD_PROBE,     /* It shows whether its server answers. */
+	FWD_HANDSHAKE, /* It shows whether the machine of its server answers a SYN. */
+};
+
 /* One question for the upstream servers. It has one try at a time. */
 struct fwd {
 	struct src src;
 	struct task *task;
-	bool only_listens;         /* It has no client, and only shows whether its server answers. */
+	enum fwd_purpose purpose;
 	struct conn *conn;         /* NULL: the client asked over UDP */
 	struct sockaddr_in client; /* then its address */
 	struct dns_query q;
@@ -77,6 +83,7 @@ struct fwd {
 	struct fwd **awaits; /* its place in a batch, until the opener has sent the socket */
 	unsigned server;
 	bool tcp;
+	bool awaits_pair; /* The try has failed, and the server's answer for the IPv4 addresses decides what follows. */
 	uint16_t id;
 	int64_t sent_at;
 	int64_t due;   /* The question goes on to the next server then. */
@@ -85,6 +92,7 @@ struct fwd {
 };
 
 #define GRANTED_MAX 4096
+#define PAIRS_MAX 4096
 
 struct resolver {
 	int epfd;
@@ -113,6 +121,10 @@ struct resolver {
 		uint64_t hash; /* of a service, a name and an address */
 		int64_t at;
 	} granted[GRANTED_MAX];
+	struct {
+		uint64_t hash; /* of a name, and of a server that has given IPv4 addresses for it */
+		int64_t until;
+	} pairs[PAIRS_MAX];
 	struct dns_cache *cache;
 	uint16_t ids[128]; /* The kernel has drawn these for the next tries. */
 	size_t ids_left;
@@ -204,8 +216,20 @@ int64_t dns_health_patience(const struct resolver *s, const struct fwd *f);
 /* Have all servers before that of the try been down for at least their whole time? */
 bool dns_health_earlier_stay_down(const struct resolver *s, const struct fwd *f, int64_t now);
 void dns_health_answered(struct resolver *s, const struct fwd *f, int64_t now);
-/* May one more try without a client wait for the server? Each of them keeps a socket. */
-bool dns_health_claim_listener(struct dns_server_tally *h, int64_t now);
+/* Is a probe of the server due? Then the caller has to send one. */
+bool dns_health_claim_check(struct dns_server_tally *h, int64_t now);
+
+/* ---- pairs.c */
+
+enum dns_pair {
+	PAIR_NONE,
+	PAIR_OPEN,     /* The task's question for the name's IPv4 addresses still waits for the same server. */
+	PAIR_ANSWERED, /* That server has given such addresses. */
+};
+/* Call it when the try has got records, which are valid for so long. */
+void dns_pair_note(struct resolver *s, const struct fwd *f, uint32_t ttl_s, int64_t now);
+/* It is PAIR_NONE unless f asks for IPv6 addresses, and a later server would follow its try. */
+enum dns_pair dns_pair_of(const struct resolver *s, const struct fwd *f, int64_t now);
 
 /* ---- forward.c */
 
