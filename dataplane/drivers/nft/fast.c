@@ -228,11 +228,14 @@ static void find_clients(const struct fast_in *in, struct hops *out)
 		hops_resolve(&routes, out);
 }
 
-/* The stack keeps no state of these packets, so it can take any of them: those that are too large, or miss a new map. */
+/*
+ * The stack keeps no state of these packets, so it can take any of them: those that are too large, or miss a new map. It gets
+ * each FIN and reset, because its rules note the end of a connection.
+ */
 static void put_answers(const struct writer *w, const struct hops *clients)
 {
 	CLEAN_BUF struct buf rule = { 0 };
-	buf_puts(&rule, " ip ttl > 2 meta l4proto tcp " WHOLE " ip daddr vmap {");
+	buf_puts(&rule, " ip ttl > 2 tcp flags & (fin | rst) == 0 " WHOLE " ip daddr vmap {");
 	VEC_EACH(clients, const struct hop, h) {
 		CLEAN_FREE char *name = xasprintf("hop_%d_%x", h->ifindex, h->via);
 		CLEAN_FREE char *send = xasprintf(" @nh,16,16 < %u fwd ip to %s device \"%s\"\n",

@@ -70,6 +70,7 @@ static const struct {
 	{ "map flows", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
 	{ "map syns", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
 	{ "map ended", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
+	{ "map task_fins", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
 	{ "map datagrams", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
 	{ "map answered", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
 	{ "map sessions", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
@@ -134,6 +135,18 @@ static const char base[] =
 	"chain tunnelled_answer {\n"
 	" fib daddr type != local notrack\n"
 	" ip protocol udp goto note_answer\n"
+	" ip protocol tcp tcp flags fin,rst jump note_close\n"
+	" meta mark & 0xff000000 == 0x6d000000 meta mark set 0x0\n"
+	"}\n"
+	/* A connection leaves "flows" when both ends have closed it. Until then, "ended" or "task_fins" notes the first FIN. */
+	"chain note_close {\n"
+	" meta mark set @A map @ended goto end_by_task\n"
+	" tcp flags rst meta mark set @A map @flows goto end_by_task\n"
+	" meta mark set @A map @flows update @task_fins { @A timeout 60s : meta mark }\n"
+	"}\n"
+	"chain end_by_task {\n"
+	" delete @flows { @A : meta mark }\n"
+	" update @ended { @A timeout 60s : meta mark }\n"
 	"}\n"
 	/* An answer counts as use of its flow. A flow that finds these maps full keeps its time in "datagrams". */
 	"chain note_answer {\n"
@@ -311,8 +324,20 @@ static const char base[] =
 	" update @ended { @K timeout 60s : meta mark }\n"
 	" goto pass_on\n"
 	"}\n"
+	"chain end_by_client {\n"
+	" delete @flows { @K : meta mark }\n"
+	" goto recall_ended\n"
+	"}\n"
+	/* With direct return, this node would not see the task's FIN. */
+	"chain close_flow {\n"
+	" tcp flags rst goto end_by_client\n"
+	" meta mark set @K map @task_fins delete @task_fins { @K : meta mark } goto end_by_client\n"
+	" meta l4proto . th dport @direct goto end_by_client\n"
+	" update @ended { @K timeout 1h : meta mark } update @flows { @K timeout 1h : meta mark } goto pass_on\n"
+	" goto end_by_client\n"
+	"}\n"
 	"chain recall_flow {\n"
-	" tcp flags fin,rst delete @flows { @K : meta mark } goto recall_ended\n"
+	" tcp flags fin,rst goto close_flow\n"
 	/* One packet in eight renews the timeout: a connection with a packet a minute does not expire. */
 	" numgen random mod 8 0 update @flows { @K timeout 3h : meta mark }\n"
 	" goto pass_on\n"

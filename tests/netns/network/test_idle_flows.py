@@ -87,6 +87,37 @@ def test_nft_keeps_a_half_closed_connection(network: Network) -> None:
             assert wait_for(lambda: tracked_for(n1, "CLOSE_WAIT", "sport=20001"), 10, "the half-close") > 3000
 
 
+def test_nft_passes_a_half_closed_connection_on_until_both_ends_have_closed(network: Network, lan: list[Machine]) -> None:
+    n1, n2, _, client = lan
+    cluster = network.cluster({n1: NODE, n2: NODE2}, "nft")
+    web = cluster.service("web", n2, "-p", f"{PORT}:8000", "-p", "9000:9000")
+
+    def check(family: str, address: str, port: int, client_first: bool) -> None:
+        def seconds_left() -> int:
+            return max(stored_for(n1, family, name, port) for name in ("flows", "ended"))
+
+        with client.connected(address, 9000, source_port=port) as ours, listener.accept()[0] as theirs:
+            theirs.settimeout(5)
+            first, second = (ours, theirs) if client_first else (theirs, ours)
+            first.shutdown(socket.SHUT_WR)
+            assert second.recv(1) == b""
+            second.send(b"a")
+            assert first.recv(1) == b"a"
+            assert seconds_left() > 3000
+            second.shutdown(socket.SHUT_WR)
+            assert first.recv(1) == b""
+            assert 0 < seconds_left() <= 60
+
+    with web.socket(socket.AF_INET6) as listener:
+        listener.bind(("", 9000))
+        listener.listen()
+        listener.settimeout(5)
+        for family, address in ("ip", NODE), ("ip6", NODE6):
+            client.wait_answer(address, PORT)
+            check(family, address, 20001, client_first=True)
+            check(family, address, 20002, client_first=False)
+
+
 @pytest.mark.parametrize("driver", DRIVERS)
 def test_a_session_stays_with_a_task_that_stops(network: Network, lan: list[Machine], driver: str) -> None:
     n1, n2, _, client = lan
