@@ -15,7 +15,7 @@
 
 #include <linux/types.h>
 
-#define ABI_LAYOUT 30
+#define ABI_LAYOUT 31
 
 struct abi_addr {
 	__be32 w[4];
@@ -580,6 +580,8 @@ struct abi_flow {
 };
 static_assert(sizeof(struct abi_flow) == 64, "the kernel's 48 bytes and the key before it: two whole cache lines");
 
+#define ABI_EPHEMERAL_MIN 32768 /* By default, Linux gives clients ports from this one on. */
+
 /* Does this flow of "udp_flows" stay with a task that stops? */
 static inline int abi_is_session(const struct abi_flow *f)
 {
@@ -810,6 +812,7 @@ struct abi_stats {
 #define X(name) __u64 name;
 	ABI_STATS(X)
 #undef X
+	__u64 udp_answers; /* datagrams to other tasks, from a port below the ephemeral ones to one of these */
 };
 
 /*

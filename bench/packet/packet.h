@@ -20,7 +20,7 @@ enum { TCP = IPPROTO_TCP, UDP = IPPROTO_UDP };
 #define VNI 4097
 #define BACKENDS 10
 #define MANY 10000
-#define MANY_PORT 20000    /* the last one is below EPHEMERAL_MIN of bpf/published/ingress.h */
+#define MANY_PORT 20000    /* the last one is below ABI_EPHEMERAL_MIN */
 #define NO_TABLE_PORT 8084 /* of the peer's services that store no flows */
 #define TASK_MAC "02:42:0a:00:00:0b"
 #define FROM_N2 "02:4c:ac:1f:09:0c"

@@ -360,14 +360,21 @@ static __always_inline struct abi_affinity_key affinity_key(const struct abi_ser
 	return (struct abi_affinity_key){ .service = s->key ^ s->affinity_mask, .client = client };
 }
 
-/* The backend stored for a client, if that is recent enough and takes new flows; else 0. */
-static __always_inline __u32 affine_of(const struct abi_service *s, __u64 client)
+/*
+ * The backend stored for a client, if that is recent enough and takes new flows; else 0. Datagrams at a published port also get
+ * one that stops: its node passes on those that belong to no session.
+ */
+static __always_inline __u32 affine_of(const struct abi_service *s, __u64 client, bool datagram)
 {
 	struct abi_affinity_key k = affinity_key(s, client);
 	struct abi_affinity *a = lru_get(affinity, &k);
 	struct abi_backend *b = a ? backend_of(a->backend) : 0;
 
-	if (!b || b->uid != a->uid || b->state != BACKEND_SERVING || (b->spare && !(s->flags & SERVICE_GROUP)))
+	if (!b || b->uid != a->uid)
+		return 0;
+	bool serves = b->state == BACKEND_SERVING && (!b->spare || (s->flags & SERVICE_GROUP));
+
+	if (!serves && !(datagram && keeps_sessions(b)))
 		return 0;
 	return bpf_ktime_get_coarse_ns() - a->seen_ns < s->affinity_s * 1000000000ULL ? a->backend : 0;
 }
@@ -397,7 +404,7 @@ GLOBAL_SUBPROG __u32 affine(struct abi_service *s, __u64 client, __u32 cur)
 {
 	if (!s)
 		return 0;
-	__u32 i = affine_of(s, client);
+	__u32 i = affine_of(s, client, false);
 
 	i = i ? i : cur;
 	affine_keep(s, client, i);
@@ -438,7 +445,7 @@ GLOBAL_SUBPROG int choose_affine(struct abi_service *s, const struct packet *p, 
 			c->keep = i == c->backend && !s->prev ? KEEP_AFFINE : KEEP_FLOW;
 		c->affine = settles;
 	} else {
-		i = affine_of(s, p->saddr);
+		i = affine_of(s, p->saddr, p->proto == IPPROTO_UDP);
 		c->affine = i || p->proto == IPPROTO_UDP;
 		if (p->proto != IPPROTO_UDP && (!i || i != c->backend || s->prev))
 			c->keep = KEEP_SYN;
@@ -484,7 +491,7 @@ GLOBAL_SUBPROG int avoid_ejected(struct abi_service *s, const struct packet *p, 
 
 GLOBAL_SUBPROG __u32 first_choice(const struct abi_service *s, const struct packet *p, __u32 by_hash)
 {
-	__u32 i = s && p && (s->flags & SERVICE_AFFINITY) ? affine_of(s, p->saddr) : 0;
+	__u32 i = s && p && (s->flags & SERVICE_AFFINITY) ? affine_of(s, p->saddr, false) : 0;
 
 	return i ? i : by_hash;
 }

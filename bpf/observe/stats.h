@@ -35,6 +35,13 @@ static __always_inline void add_stats(struct __sk_buff *skb, const struct packet
 }
 
 /* The same for traffic that is not of a published port. */
+/* A task's node keeps no flows between tasks, so the ports tell an answer from a request. */
+static __always_inline bool is_udp_answer(const struct packet *p)
+{
+	return p->proto == IPPROTO_UDP && bpf_ntohs(p->dport) >= ABI_EPHEMERAL_MIN &&
+	       bpf_ntohs(p->sport) < ABI_EPHEMERAL_MIN;
+}
+
 static __always_inline void add_net_stats(struct __sk_buff *skb, const struct packet *p, __u32 backend, bool out)
 {
 	struct abi_stats *s = backend ? stats_of(backend) : 0;
@@ -45,6 +52,8 @@ static __always_inline void add_net_stats(struct __sk_buff *skb, const struct pa
 	if (out) {
 		s->net_packets_out += n;
 		s->net_bytes_out += skb->len;
+		if (is_udp_answer(p))
+			s->udp_answers++;
 	} else {
 		s->net_packets_in += n;
 		s->net_bytes_in += skb->len;

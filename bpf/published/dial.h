@@ -198,9 +198,7 @@ static __always_inline struct abi_endpoint *host_task(__u8 proto, __be16 dport, 
 	return endpoint_of(port->vni, *ip);
 }
 
-/* From here on a published port may also be the source port of a connection of the host: its sockets are looked up. */
-#define EPHEMERAL_MIN 32768
-
+/* A published port from ABI_EPHEMERAL_MIN on may also be the source port of a connection of the host. */
 GLOBAL_SUBPROG int is_host_socket(ctx_t *ctx, const struct packet *p)
 {
 	if (!p || is_sctp(p))
@@ -336,7 +334,7 @@ static __always_inline int dial_mesh(ctx_t *ctx, struct packet *p, struct abi_pu
 static __always_inline int dial(ctx_t *ctx, struct packet *p, struct abi_published port, const struct origin *o,
                                 struct dialled *d)
 {
-	if ((port.flags & PORT_CLOSED_HERE) || (bpf_ntohs(p->dport) >= EPHEMERAL_MIN && is_host_socket(ctx, p)) ||
+	if ((port.flags & PORT_CLOSED_HERE) || (bpf_ntohs(p->dport) >= ABI_EPHEMERAL_MIN && is_host_socket(ctx, p)) ||
 	    answers_sender(p))
 		return CTX_PASS;
 	if (is_banned(p, o))

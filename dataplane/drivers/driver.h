@@ -69,7 +69,7 @@ struct driver {
 	 * answered (syn) is redirected now, if that is possible.
 	 */
 	bool (*detour)(struct node *node, const struct dp_task *t, uint32_t vni, const struct sd_sock *s, bool syn);
-	/* Has a UDP session through a published port of t had a datagram in the last seconds? It walks a table. */
+	/* Has a UDP session that t serves had a datagram in the last seconds? It walks a table. */
 	bool (*has_session)(struct node *node, const struct dp_task *t, uint32_t within_s);
 	/* NULL: this driver cannot show packets. */
 	int (*watch)(struct node *node, unsigned watcher, const struct dp_filter *f, struct mesh_err *err);

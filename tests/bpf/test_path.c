@@ -5,6 +5,7 @@
 #include "tests/bpf/path/errors.h"
 #include "tests/bpf/path/overlay.h"
 #include "tests/bpf/path/published.h"
+#include "tests/bpf/path/sessions.h"
 
 int main(int argc, char **argv)
 {
@@ -21,6 +22,9 @@ int main(int argc, char **argv)
 		cmocka_unit_test(refused),
 		cmocka_unit_test(second_chance),
 		cmocka_unit_test(socket_leaves_who_drains),
+		cmocka_unit_test(only_an_answered_socket_stays_with_a_task_that_stops),
+		cmocka_unit_test(a_node_notices_answers_of_its_task_but_no_requests),
+		cmocka_unit_test(only_unread_answers_keep_the_flow_of_a_quiet_socket),
 		cmocka_unit_test(crashed_task),
 		cmocka_unit_test(udp_refusal),
 		cmocka_unit_test(drain_and_restart),

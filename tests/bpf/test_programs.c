@@ -144,6 +144,8 @@ int main(void)
 		cmocka_unit_test(clients_that_only_listen_keep_their_task_after_scaling_up),
 		cmocka_unit_test(only_sessions_go_on_to_a_task_that_stops),
 		cmocka_unit_test(a_stream_without_answers_leaves_a_task_that_stops),
+		cmocka_unit_test(a_session_with_affinity_stays_with_a_task_that_stops),
+		cmocka_unit_test(listeners_keep_a_task_of_this_node_after_scaling_up),
 		cmocka_unit_test(sums_fold),
 		cmocka_unit_test(sums_differ),
 		cmocka_unit_test(outer_received),

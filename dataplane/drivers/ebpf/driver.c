@@ -230,7 +230,6 @@ static void check_flows(struct node *node)
 /* No hook sees a datagram for an unconnected socket until its program reads it. */
 static void check_unread(struct node *node)
 {
-	CLEAN_VEC struct sd_socks socks = { 0 };
 	CLEAN_VEC struct ebpf_cookies unread = { 0 };
 	int64_t now = clock_mono_ns();
 
@@ -239,12 +238,9 @@ static void check_unread(struct node *node)
 	state_of(node)->unread_at = now + UNREAD_EVERY_NS;
 	MAP_FOREACH(&node->tasks, e) {
 		const struct dp_task *t = e->value;
-		if (sd_inuse(t->pid).udp > 1)                                       /* one is the resolver's */
-			(void)sd_dump(t->sd, IPPROTO_UDP, 1u << TCP_CLOSE, &socks); /* the next look comes in time */
+		if (sd_inuse(t->pid).udp > 1) /* one is the resolver's */
+			ebpf_find_unread(t->sd, &unread);
 	}
-	VEC_EACH(&socks, const struct sd_sock, s)
-		if (s->queued)
-			vec_push(&unread, sd_cookie(s));
 	ebpf_renew_sockets(node->ebpf, &unread, now);
 }
 
@@ -259,7 +255,15 @@ static void poll_kernel(struct node *node)
 
 static bool has_session(struct node *node, const struct dp_task *t, uint32_t within_s)
 {
-	int64_t since_ns = clock_mono_ns() - within_s * NS_PER_SEC;
+	int64_t now = clock_mono_ns(), since_ns = now - within_s * NS_PER_SEC, answered_ns = 0;
+
+	LIST_EACH(&t->nets, const struct dp_tnet, n) {
+		int64_t at = ebpf_poll_answers(node->ebpf, n->vni, &n->wire.ip, now);
+		if (at > answered_ns)
+			answered_ns = at;
+	}
+	if (answered_ns > since_ns)
+		return true;
 
 	LIST_EACH(&t->nets, const struct dp_tnet, n)
 		if (n->ingress && ebpf_has_session(node->ebpf, &n->wire.ip, since_ns))

@@ -330,11 +330,15 @@ void ebpf_del_port(struct ebpf *e, uint8_t proto, uint16_t published);
 [[nodiscard]] int ebpf_flow_count(struct ebpf *e, const struct ip_addr *task, size_t *out);
 /* Has a UDP session through a published port of this task address had a datagram since then? */
 bool ebpf_has_session(struct ebpf *e, const struct ip_addr *task, int64_t since_ns);
+/* Returns the time of the last call that found new UDP answers of this task to other tasks; 0: it has sent none. */
+int64_t ebpf_poll_answers(struct ebpf *e, uint32_t vni, const struct ip_addr *task, int64_t now);
 /* Flows to address that came in at the node from, count as having come in at to; NULL: at this one. */
 void ebpf_flow_redirect(struct ebpf *e, const struct ip_addr *address, const struct ip_addr *from,
                         const struct ip_addr *to);
-/* The UDP sockets with these cookies keep their flows to virtual IPs as if they had read now. It sorts the cookies. */
 struct ebpf_cookies VEC(uint64_t);
+/* Appends the unconnected UDP sockets that have unread datagrams. sd: as sd_open() returns it. */
+void ebpf_find_unread(int sd, struct ebpf_cookies *out);
+/* The UDP sockets with these cookies keep their flows to virtual IPs as if they had read now. It sorts the cookies. */
 void ebpf_renew_sockets(struct ebpf *e, struct ebpf_cookies *cookies, int64_t now);
 /* Forgets all flows of a task address (dead tasks; ebpf_del_endpoint does it too). */
 void ebpf_flow_purge(struct ebpf *e, const struct ip_addr *task);

@@ -98,9 +98,11 @@ struct service;
 struct member {
 	struct abi_endpoint_key at;
 	uint32_t backend, weight;
-	bool wanted;         /* by the set that is being applied */
-	bool takes_over;     /* it may have connections that have avoided an ejected backend */
-	struct member *same; /* the next at the same address, of another service */
+	bool wanted;          /* by the set that is being applied */
+	bool takes_over;      /* it may have connections that have avoided an ejected backend */
+	struct member *same;  /* the next at the same address, of another service */
+	uint64_t udp_answers; /* as last read from abi_stats */
+	int64_t answered_ns;  /* when a read last found more of them */
 };
 /* Clients of a service that follow tables of their own (lb_split.c). */
 struct split_range {
@@ -383,6 +385,8 @@ static inline bool backend_lives(const struct ebpf *e, uint32_t i)
 struct service *lb_service(const struct ebpf *e, uint64_t key);
 /* 0 when unknown. */
 uint32_t lb_service_index(const struct ebpf *e, uint64_t key);
+/* The first at this address, or NULL. */
+struct member *member_at(const struct ebpf *e, uint32_t vni, const struct abi_addr *ip);
 struct member *member_find(const struct ebpf *e, const struct service *s, uint32_t vni, const struct abi_addr *ip);
 struct member *member_add(struct ebpf *e, struct service *s, uint32_t backend);
 /* The caller takes it out of its service's list. */

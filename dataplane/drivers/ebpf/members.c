@@ -14,7 +14,7 @@ uint32_t lb_service_index(const struct ebpf *e, uint64_t key)
 	return s ? s->index : 0;
 }
 
-static struct member *member_at(const struct ebpf *e, uint32_t vni, const struct abi_addr *ip)
+struct member *member_at(const struct ebpf *e, uint32_t vni, const struct abi_addr *ip)
 {
 	struct abi_endpoint_key at = { .vni = vni, .ip = *ip };
 

@@ -25,29 +25,52 @@ static const char *const event_texts[] = {
 	ABI_EVENTS(X)
 #undef X
 };
-static_assert(sizeof(struct abi_stats) == sizeof(struct dp_counters), "every counter has its place");
+static_assert(offsetof(struct abi_stats, udp_answers) == sizeof(struct dp_counters), "every counter has its place");
 
 /* ---- counters ---- */
 
-static const size_t counters_of[][2] = {
-#define X(name) { offsetof(struct abi_stats, name), offsetof(struct dp_counters, name) },
-	ABI_STATS(X)
-#undef X
-};
-
-static void add_backend(const struct ebpf *e, uint32_t i, struct dp_counters *out)
+/* The sums of all CPUs. They are zero after a failure. */
+static struct abi_stats read_backend(const struct ebpf *e, uint32_t i)
 {
 	int cpus = libbpf_num_possible_cpus();
 	CLEAN_FREE struct abi_stats *v = xcalloc((size_t)(cpus > 0 ? cpus : 1), sizeof(*v));
 	uint32_t in = i % ABI_SEGMENT_BACKENDS;
+	struct abi_stats sum = { 0 };
 
 	if (cpus <= 0 || i >= segments_size(&e->stats) ||
 	    bpf_map_lookup_elem(e->stats.fds[i / ABI_SEGMENT_BACKENDS], &in, v))
-		return;
-	for (int c = 0; c < cpus; c++)
-		for (size_t f = 0; f < ARRAY_SIZE(counters_of); f++)
-			*(uint64_t *)((char *)out + counters_of[f][1]) +=
-				*(const uint64_t *)((const char *)&v[c] + counters_of[f][0]);
+		return sum;
+	for (int c = 0; c < cpus; c++) {
+#define X(name) sum.name += v[c].name;
+		ABI_STATS(X)
+#undef X
+		sum.udp_answers += v[c].udp_answers;
+	}
+	return sum;
+}
+
+static void add_backend(const struct ebpf *e, uint32_t i, struct dp_counters *out)
+{
+	const struct abi_stats sum = read_backend(e, i);
+
+#define X(name) out->name += sum.name;
+	ABI_STATS(X)
+#undef X
+}
+
+int64_t ebpf_poll_answers(struct ebpf *e, uint32_t vni, const struct ip_addr *task, int64_t now)
+{
+	const struct abi_addr ip = ebpf_addr(task);
+	struct member *m = member_at(e, vni, &ip);
+
+	if (!m)
+		return 0;
+	uint64_t answers = read_backend(e, m->backend).udp_answers;
+
+	if (answers != m->udp_answers)
+		m->answered_ns = now;
+	m->udp_answers = answers;
+	return m->answered_ns;
 }
 
 int ebpf_service_stats(struct ebpf *e, uint64_t service, const struct ip_addr *ip, struct dp_counters *out)

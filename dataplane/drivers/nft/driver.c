@@ -7,6 +7,7 @@
 
 #include "base/os/clock.h"
 #include "base/os/log.h"
+#include "bpf/abi.h"
 #include "dataplane/drivers/nft/fast.h"
 #include "dataplane/drivers/nft/room.h"
 #include "dataplane/drivers/nft/steer.h"
@@ -503,6 +504,12 @@ static bool is_answered_by(const struct dp_task *t, const struct ct_flow *f)
 	return false;
 }
 
+/* The node of a task that has called a virtual IP translates that flow. Peers that gossip have no ephemeral ports. */
+static bool is_of_client(const struct node *node, const struct dp_task *t, const struct ct_flow *f)
+{
+	return f->translated || (f->sport >= ABI_EPHEMERAL_MIN && !peer_is_fellow_member(node, t, &f->src));
+}
+
 static bool has_session(struct node *node, const struct dp_task *t, uint32_t within_s)
 {
 	CLEAN_VEC struct ct_flows flows = { 0 };
@@ -514,7 +521,8 @@ static bool has_session(struct node *node, const struct dp_task *t, uint32_t wit
 	if (rc)
 		log_debug("cannot list the sessions of a task that stops error=%s", mesh_code_text(rc));
 	VEC_EACH(&flows, const struct ct_flow, f)
-		if (f->translated && f->stream && is_answered_by(t, f) && timeouts_quiet_s(&udp, f) <= within_s)
+		if (f->stream && is_answered_by(t, f) && timeouts_quiet_s(&udp, f) <= within_s &&
+		    is_of_client(node, t, f))
 			return true;
 	return false;
 }

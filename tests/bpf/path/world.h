@@ -199,6 +199,7 @@ static void *carry(void *arg)
 static enum dp_backend_state states[2] = { DP_SERVING, DP_SERVING };
 static uint16_t ejected_at[2]; /* a port of each task, as clients dial it; 0: none */
 static uint32_t affinity_s;
+static bool keeps_sessions; /* A task that drains keeps its UDP sessions. */
 
 static void set_service(struct node *n, uint64_t key, uint32_t vni, const char *a1, const char *a2)
 {
@@ -211,6 +212,8 @@ static void set_service(struct node *n, uint64_t key, uint32_t vni, const char *
 	struct ebpf_endpoint e1 = { .vni = vni, .ip = b[0].ip, .node = b[0].node, .local = b[0].local };
 	struct ebpf_endpoint e2 = { .vni = vni, .ip = b[1].ip, .node = b[1].node, .local = b[1].local };
 
+	for (int k = 0; k < 2; k++)
+		b[k].stops = keeps_sessions && states[k] == DP_DRAINING;
 	b[0].ejected[0] = ejected_at[0];
 	b[1].ejected[0] = ejected_at[1];
 	OK(ebpf_set_endpoint(n->e, &e1, &err));

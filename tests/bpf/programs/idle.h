@@ -231,7 +231,7 @@ static void only_sessions_go_on_to_a_task_that_stops(void **)
 	ebpf_del_service(e, 77);
 }
 
-static void set_task_here(enum dp_backend_state state, bool stops)
+static void set_task_here(enum dp_backend_state state, bool stops, uint32_t affinity_s)
 {
 	struct ebpf_backend b[] = {
 		{ .ip = ip_of("10.0.0.11"), .local = true, .state = state, .stops = stops },
@@ -239,17 +239,26 @@ static void set_task_here(enum dp_backend_state state, bool stops)
 		  .node = ip_of(N2),
 		  .state = state == DP_SERVING ? DP_STARTING : DP_SERVING },
 	};
+	struct ebpf_service s = { .key = 77, .vni = INGRESS_VNI, .backends = b, .n = 2, .affinity_s = affinity_s };
 
-	OK(ebpf_set_service(e, &(struct ebpf_service){ .key = 77, .vni = INGRESS_VNI, .backends = b, .n = 2 }, &err));
+	OK(ebpf_set_service(e, &s, &err));
 }
 
-static void a_stream_without_answers_leaves_a_task_that_stops(void **)
+/* The task of this node sends to the client of datagram_goes_to(f). */
+static void task_here_answers(int f)
 {
-	const int stream = 200, session = 201;
+	run_row(&(struct row){ "an answer",
+	                       PROG_TASK,
+	                       H1,
+	                       { T1_TO(CLIENT, 80, (uint16_t)(30000 + f)), .proto = UDP },
+	                       TC_ACT_REDIRECT });
+}
 
+static void check_only_the_session_stays(int stream, int session, uint32_t affinity_s)
+{
 	age_hashes(0);
 	empty_choices();
-	set_task_here(DP_SERVING, false);
+	set_task_here(DP_SERVING, false, affinity_s);
 	set_port(8099, 77, false);
 	int here = datagram_goes_to(stream);
 
@@ -258,13 +267,26 @@ static void a_stream_without_answers_leaves_a_task_that_stops(void **)
 	pause_hashes(4);
 	assert_int_equal(datagram_goes_to(stream), here);
 	assert_int_equal(datagram_goes_to(session), here);
-	run_row(&(struct row){
-		"an answer", PROG_TASK, H1, { T1_TO(CLIENT, 80, 30000 + session), .proto = UDP }, TC_ACT_REDIRECT });
+	task_here_answers(session);
 
-	set_task_here(DP_DRAINING, true);
+	set_task_here(DP_DRAINING, true, affinity_s);
 	assert_int_equal(datagram_goes_to(stream), 1);
+	assert_int_equal(datagram_goes_to(session + 1), 1);
 	assert_int_equal(datagram_goes_to(session), here);
+	set_task_here(DP_DRAINING, false, affinity_s);
+	assert_int_equal(datagram_goes_to(session), 1);
 	ebpf_del_service(e, 77);
+}
+
+static void a_stream_without_answers_leaves_a_task_that_stops(void **)
+{
+	check_only_the_session_stays(200, 201, 0);
+}
+
+static void a_session_with_affinity_stays_with_a_task_that_stops(void **)
+{
+	check_only_the_session_stays(210, 211, 600);
+	sweep_after(1000);
 }
 
 /* A task of the crowd sends to the client of datagram_goes_to(f). */
@@ -280,7 +302,7 @@ static void crowd_answers(int f)
 		.from = N2 });
 }
 
-static void clients_that_only_listen_keep_their_task_after_scaling_up(void **)
+static void check_listeners_of_the_crowd(void)
 {
 	enum dp_backend_state states[CROWD];
 	int at[100];
@@ -300,4 +322,53 @@ static void clients_that_only_listen_keep_their_task_after_scaling_up(void **)
 	for (int f = 0; f < 100; f++)
 		assert_int_equal(datagram_goes_to(f), at[f]);
 	ebpf_del_service(e, 77);
+}
+
+static void clients_that_only_listen_keep_their_task_after_scaling_up(void **)
+{
+	check_listeners_of_the_crowd();
+	over6 = true;
+	check_listeners_of_the_crowd();
+	over6 = false;
+}
+
+/* The flows of the first half get answers, and those of the second half show that the others move. */
+static void check_listeners_of_a_task_here(void)
+{
+	const int first = 300, half = 320, end = 340;
+	int moved = 0;
+
+	empty_choices();
+	set_task_here(DP_SERVING, false, 0);
+	set_port(8099, 77, false);
+	int here = datagram_goes_to(first);
+
+	for (int f = first; f < end; f++)
+		assert_int_equal(datagram_goes_to(f), here);
+	age_hashes(0);
+	struct ebpf_backend b[] = {
+		{ .ip = ip_of("10.0.0.11"), .local = true, .state = DP_SERVING },
+		{ .ip = ip_of("10.0.0.22"), .node = ip_of(N2), .state = DP_SERVING },
+	};
+	OK(ebpf_set_service(e, &(struct ebpf_service){ .key = 77, .vni = INGRESS_VNI, .backends = b, .n = 2 }, &err));
+
+	age_service(77, 170);
+	for (int f = first; f < half; f++)
+		task_here_answers(f);
+	age_service(77, 1000);
+	age_hashes(0);
+	for (int f = first; f < half; f++)
+		assert_int_equal(datagram_goes_to(f), here);
+	for (int f = half; f < end; f++)
+		moved += datagram_goes_to(f) != here;
+	assert_true(moved);
+	ebpf_del_service(e, 77);
+}
+
+static void listeners_keep_a_task_of_this_node_after_scaling_up(void **)
+{
+	check_listeners_of_a_task_here();
+	over6 = true;
+	check_listeners_of_a_task_here();
+	over6 = false;
 }

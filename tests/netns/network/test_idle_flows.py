@@ -118,6 +118,7 @@ def test_nft_passes_a_half_closed_connection_on_until_both_ends_have_closed(netw
             check(family, address, 20002, client_first=False)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("driver", DRIVERS)
 def test_a_session_stays_with_a_task_that_stops(network: Network, lan: list[Machine], driver: str) -> None:
     n1, n2, _, client = lan
@@ -132,10 +133,11 @@ def test_a_session_stays_with_a_task_that_stops(network: Network, lan: list[Mach
 
     with contextlib.ExitStack() as stack:
         sessions = [stack.enter_context(place.connected(address, port, udp=True)) for place, address, port in ways]
+        talking = sessions
         stack.callback(old.node.meshctl, "kill", old.container, rc=None)
 
         def hosts() -> set[str]:
-            return {host_of(s) for s in sessions}
+            return {host_of(s) for s in talking}
 
         def keep_talking(seconds: float) -> None:
             end = time.monotonic() + seconds
@@ -149,6 +151,10 @@ def test_a_session_stays_with_a_task_that_stops(network: Network, lan: list[Mach
         n1.meshctl("service", "update", "-d", "--update-order", "start-first", "--hostname", "new", "old")
         wait_for(new_flows_have_moved, 30, "new flows to reach the new task")
         keep_talking(2)
+
+        # The session between tasks alone delays the stop signal.
+        talking = sessions[-1:]
+        keep_talking(5)
 
         # The task ends long before its grace period does, once its sessions pause.
         wait_for(lambda: n1.get(f"/tasks/{old.json['ID']}")["Status"]["State"] == "shutdown", 20, "the task to end")

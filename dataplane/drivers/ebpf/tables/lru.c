@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 /* The tables of flows, choices and sockets. The programs fill them; here they are read and purged. */
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <time.h>
 
 #include <bpf/bpf.h>
 
 #include "base/os/clock.h"
 #include "dataplane/drivers/ebpf/internal.h"
+#include "dataplane/netlink/sockdiag.h"
 #include "dataplane/report/stats.h"
 
 /* A handshake that did not finish in this time never will. */
@@ -184,6 +186,16 @@ void lru_purge_datagrams(struct ebpf *e, const struct abi_addr *task)
 }
 
 /* ---- sockets ---- */
+
+void ebpf_find_unread(int sd, struct ebpf_cookies *out)
+{
+	CLEAN_VEC struct sd_socks socks = { 0 };
+
+	(void)sd_dump(sd, IPPROTO_UDP, 1u << TCP_CLOSE, &socks); /* the next look comes in time */
+	VEC_EACH(&socks, const struct sd_sock, s)
+		if (s->queued)
+			vec_push(out, sd_cookie(s));
+}
 
 struct renewal {
 	struct ebpf *e;
