@@ -8,10 +8,12 @@ import json
 import re
 import subprocess
 import sys
+from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 
-from meshlab import CC, IMAGE, KEEPALIVE, MESHD, SUPPORT, wait_for
+from meshlab import CC, IMAGE, KEEPALIVE, MESHD, SUPPORT, Lab, wait_for
 from services import overlay
 
 OK, NEXT = "0", "-1"
@@ -47,7 +49,7 @@ assert s.recv(32) == hashlib.sha256(data).digest()
 """
 
 
-def make(fresh_lab, tmp_path, tcx):
+def make(fresh_lab: Callable[..., Lab], tmp_path: Path, tcx: bool) -> Lab:
     env = {}
     if not tcx:
         lib, wrapper = tmp_path / "no_tcx.so", tmp_path / "meshd"
@@ -62,46 +64,46 @@ def make(fresh_lab, tmp_path, tcx):
     return lab
 
 
-def publish(lab):
+def publish(lab: Lab) -> None:
     lab.create("--name", "web", "--mode", "global", "-p", "8080:8000", "-p", "8081:8000", IMAGE, n=2)
     lab.wait_serving("web")
     lab.wait_published(8080)
 
 
-def keep_connections(lab):
+def keep_connections(lab: Lab) -> Callable[[], None]:
     """Returns a check that none of them has broken."""
     opened = lab.spawn(0, sys.executable, "-c", KEEPALIVE, lab.addr(1), stdin=-1, stdout=-1)
     assert opened.stdout.readline() == "up 2\n"
 
-    def check():
+    def check() -> None:
         opened.stdin.write("\n")
         opened.stdin.flush()
         assert opened.stdout.readline() == "kept\n"
     return check
 
 
-def doctor(lab):
+def doctor(lab: Lab) -> str:
     return " ".join(lab.meshctl(1, "doctor", rc=None).stdout.split())
 
 
-def wait_shared(lab, since=0):
+def wait_shared(lab: Lab, since: int = 0) -> None:
     wait_for(lambda: "protocols=IPv4" in lab.log(1, since), 20, "first packets to pass the other program")
 
 
-def shaped(lab, device, unit="packets"):
+def shaped(lab: Lab, device: str, unit: str = "packets") -> int:
     queues = json.loads(lab.node_exec(1, "tc", "-s", "-j", "qdisc", "show", "dev", device).stdout)
-    return next(q[unit] for q in queues if q["kind"] == "tbf")
+    return int(next(q[unit] for q in queues if q["kind"] == "tbf"))
 
 
-def ipv6_address(lab):
-    return re.search(r"inet6 (fd\S+)/", lab.node_exec(1, "ip", "-6", "addr", "show", "dev", "eth0").stdout)[1]
+def ipv6_address(lab: Lab) -> str:
+    return str(re.findall(r"inet6 (fd\S+)/", lab.node_exec(1, "ip", "-6", "addr", "show", "dev", "eth0").stdout)[0])
 
 
-def our_prefs(lab):
+def our_prefs(lab: Lab) -> list[str]:
     return re.findall(r"pref (\d+) bpf .*handle 0x6d65", lab.node_exec(1, "tc", "filter", "show", "dev", "eth0", "ingress").stdout)
 
 
-def test_a_tcx_program_goes_on_filtering_and_closes_no_port(fresh_lab, tmp_path):
+def test_a_tcx_program_goes_on_filtering_and_closes_no_port(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
     lab = make(fresh_lab, tmp_path, tcx=True)
     publish(lab)
     kept = keep_connections(lab)
@@ -125,7 +127,7 @@ def test_a_tcx_program_goes_on_filtering_and_closes_no_port(fresh_lab, tmp_path)
 
 @pytest.mark.long
 @pytest.mark.parametrize("tcx", [True, False])
-def test_a_shaper_closes_no_port(fresh_lab, tmp_path, tcx):
+def test_a_shaper_closes_no_port(fresh_lab: Callable[..., Lab], tmp_path: Path, tcx: bool) -> None:
     lab = make(fresh_lab, tmp_path, tcx)
     lab.meshctl(1, "network", "rm", "ingress", stdin="y\n")
     overlay(lab, "ingress", "--ingress", "--ipv6")
@@ -153,7 +155,7 @@ def test_a_shaper_closes_no_port(fresh_lab, tmp_path, tcx):
 
 
 @pytest.mark.long
-def test_a_shaper_gets_whole_uploads(fresh_lab, tmp_path):
+def test_a_shaper_gets_whole_uploads(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
     lab = make(fresh_lab, tmp_path, tcx=True)
     lab.meshctl(1, "network", "rm", "ingress", stdin="y\n")
     overlay(lab, "ingress", "--ingress", "--ipv6")
@@ -167,7 +169,7 @@ def test_a_shaper_gets_whole_uploads(fresh_lab, tmp_path):
     six = ipv6_address(lab)
     wait_for(lambda: lab.dial(six, 8081) == "open", 20, "the port on IPv6")
 
-    def upload():
+    def upload() -> None:
         for address in lab.addr(1), six, lab.addr(2):  # the last one arrives through the tunnel
             before = shaped(lab, "shape", "bytes")
             lab.client(sys.executable, "-c", UPLOAD, address)
@@ -180,7 +182,7 @@ def test_a_shaper_gets_whole_uploads(fresh_lab, tmp_path):
 
 
 @pytest.mark.long
-def test_filters_with_the_first_priority_without_tcx(fresh_lab, tmp_path):
+def test_filters_with_the_first_priority_without_tcx(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
     lab = make(fresh_lab, tmp_path, tcx=False)
     publish(lab)
     kept = keep_connections(lab)
