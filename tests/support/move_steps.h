@@ -123,7 +123,11 @@ static inline const char *told_about(const struct moves *x, int node, const char
 	struct map orders;
 	move_orders_init(&orders, x->w.s);
 	const struct wire_moves *l = map_get(&orders, x->nodes[node].id);
-	const char *what = !l ? "" : strs_has(&l->kept, volume) ? "kept" : strs_has(&l->old, volume) ? "old" : "";
+	const char *what = "";
+	if (l && strs_has(&l->kept, volume))
+		what = "kept";
+	else if (l && strs_has(&l->old, volume))
+		what = "old";
 	wire_moves_map_fini(&orders);
 	return what;
 }
