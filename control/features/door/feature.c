@@ -15,6 +15,8 @@
 #include "control/features/door/earlier.h"
 #include "control/features/door/routes/port.h"
 #include "control/features/door/ways.h"
+#include "control/manager/orchestrator/step/edit.h"
+#include "control/manager/orchestrator/step/view.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/network.h"
@@ -22,6 +24,8 @@
 #include "control/model/objects/service.h"
 #include "control/model/labels/stateful.h"
 #include "control/model/objects/listens.h"
+
+#define REACHED_PORTS_MAX 8 /* A program may choose another port at each start. */
 
 static bool has_tcp_port(const struct dp_listeners *l, uint32_t port)
 {
@@ -97,6 +101,51 @@ static void new_task(struct feature_ctx *c, const struct md_service *svc, const 
 			if (!md_listen_is_extra(&before->status, p))
 				await_port(t, p->protocol, p->target);
 	await_called_ports(s, svc, earlier, t);
+}
+
+static bool guesses_port(const struct md_service *svc)
+{
+	return md_behind_door(&svc->spec.labels) && !md_http_port(&svc->spec.labels);
+}
+
+/* The record of reached ports begins when a service begins to guess. */
+static void admitted(const struct admission *a, enum spec_origin, struct md_service *svc, const struct md_service *old)
+{
+	bool begins = guesses_port(svc) && !(old && guesses_port(old));
+	if (begins && !svc->reached && store_level(a->store) >= STORE_LEVEL_DATA)
+		svc->reached = XNEW(struct md_reached);
+}
+
+static void add_reached(struct str_list *ports, const char *port)
+{
+	if (ports->n >= REACHED_PORTS_MAX) {
+		free(ports->v[0]);
+		ports->n--;
+		memmove(ports->v, ports->v + 1, ports->n * sizeof(*ports->v));
+	}
+	strs_add(ports, port);
+}
+
+/* The service keeps the record, because scaling to 0 removes its tasks. */
+static void note_reached_port(struct feature_ctx *c, struct reconcile *rec)
+{
+	const struct store *s = c->orch->s;
+	const struct md_service *svc = rec->svc;
+	if (!guesses_port(svc) || store_level(s) < STORE_LEVEL_DATA)
+		return;
+
+	const struct md_task *t = route_last_reached(s, svc);
+	if (!t)
+		return;
+	CLEAN_FREE char *port = xasprintf("%u/tcp", route_task_port(s, svc, t));
+	if (svc->reached && strs_has(&svc->reached->ports, port))
+		return;
+
+	struct md_service *edited = orch_edit_service(c->orch, svc->meta.id);
+	if (!edited->reached)
+		edited->reached = XNEW(struct md_reached);
+	add_reached(&edited->reached->ports, port);
+	rec->svc = edited;
 }
 
 /* The proxies may call a service that has a policy, because they apply that policy to their clients. */
@@ -178,9 +227,11 @@ extern const struct node_hooks door_session;
 
 const struct feature door_feature = {
 	.admit_service = door_admit,
+	.admitted = admitted,
 	.size = sizeof(struct proxies),
 	.on_event = proxies_on_event,
 	.step = proxies_step,
+	.reconcile = note_reached_port,
 	.new_task = new_task,
 	.unreached = unreached,
 	.kinds = door_kinds,

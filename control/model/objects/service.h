@@ -104,6 +104,10 @@ struct md_slot_volume {
 	uint64_t slot;
 	char *target, *name;
 };
+/* internal: the guessed ports at which the front door has reached tasks of a service, oldest first, as "8080/tcp". */
+struct md_reached {
+	struct str_list ports;
+};
 struct md_earlier_spec { /* history.h */
 	uint64_t number;
 	int64_t since;
@@ -127,6 +131,7 @@ struct md_service {
 	uint64_t spec_number;                     /* internal: 0 until the history begins */
 	int64_t spec_since;                       /* internal */
 	struct md_ready_before *ready_before;     /* internal: NULL outside updates */
+	struct md_reached *reached;               /* internal: NULL if no ports were recorded, as by 0.5.0 */
 };
 
 extern const struct sch_enum md_failure_action_names, md_update_order_names, md_update_state_names;

@@ -102,14 +102,17 @@ static uint32_t guessed_port(const struct md_task *t, const struct route_calls *
 }
 
 /*
- * A program may have other ports than its image exposes, such as one for its management. The port of the task before it
- * stays in use, so that a restart takes no name away.
+ * A program may have other ports than its image exposes, such as one for its management. A port that has had requests
+ * stays in use. A service without a record of those may have had them at any port.
  */
-static bool may_guess(const struct md_task *t, uint32_t port)
+static bool may_guess(const struct md_service *svc, const struct md_task *t, uint32_t port)
 {
 	char text[sizeof("4294967295/tcp")];
 	snprintf(text, sizeof(text), "%u/tcp", port);
-	return !t->status.exposed.n || strs_has(&t->status.exposed, text) || port == t->earlier_http_port;
+	if (!t->status.exposed.n || strs_has(&t->status.exposed, text))
+		return true;
+
+	return port == t->earlier_http_port || !svc->reached || strs_has(&svc->reached->ports, text);
 }
 
 static uint32_t usual_port(const struct str_map *labels)
@@ -128,7 +131,7 @@ uint32_t route_task_port(const struct store *s, const struct md_service *svc, co
 	CLEAN_VEC struct route_calls calls = { 0 };
 	route_calls_of(s, svc, task_labels, &calls);
 	port = guessed_port(t, &calls, usual_port(&svc->spec.labels));
-	if (port && may_guess(t, port))
+	if (port && may_guess(svc, t, port))
 		return port;
 
 	return md_http_port(&svc->spec.labels);

@@ -194,6 +194,42 @@ static void a_port_that_got_requests_outlasts_its_task(void **)
 	assert_string_equal(ports("shop"), "3000 ");
 }
 
+/* Scales to 0 and back, to a task whose image exposes only port 80. */
+static void start_afresh(const char *on_ingress, uint32_t port)
+{
+	set_scale(&w, "shop", 0);
+	run();
+	assert_int_equal(store_tasks_of_service(w.s, world_service(&w, "shop")->meta.id).n, 0);
+	set_scale(&w, "shop", 1);
+	run();
+	exposes("80/tcp");
+	accepts(on_ingress, port, 0);
+	run();
+}
+
+static void a_port_that_got_requests_outlasts_all_tasks(void **)
+{
+	CREATE("shop", SHOP);
+	accepts("3000/tcp", 3000, 0);
+	run();
+	start_afresh("80/tcp", 80);
+	start_afresh("3000/tcp", 3000);
+	assert_string_equal(ports("shop"), "3000 ");
+	start_afresh("2019/tcp", 2019);
+	assert_string_equal(ports("shop"), "0 ");
+}
+
+static void a_service_without_a_record_of_ports_gets_one_from_its_next_task(void **)
+{
+	CREATE("shop", SHOP);
+	WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "shop")->meta.id, struct md_service, svc,
+	           free(TAKE(svc->reached)));
+	start_afresh("3000/tcp", 3000);
+	assert_string_equal(ports("shop"), "3000 ");
+	start_afresh("2019/tcp", 2019);
+	assert_string_equal(ports("shop"), "0 ");
+}
+
 static void dnsrr(struct md_service_spec *s)
 {
 	s->endpoint = sch_new(&md_endpoint_spec_schema);
@@ -714,6 +750,8 @@ int main(void)
 		TEST(old_and_new_tasks_of_an_update_keep_their_own_ports),
 		TEST(an_update_completes_only_with_tasks_that_the_door_reaches),
 		TEST(only_an_exposed_port_is_guessed),
+		TEST(a_port_that_got_requests_outlasts_all_tasks),
+		TEST(a_service_without_a_record_of_ports_gets_one_from_its_next_task),
 		TEST(a_port_that_got_requests_outlasts_its_task),
 		TEST(other_kinds_of_services),
 		TEST(the_proxy_and_published_ports_exclude_each_other),
