@@ -84,6 +84,15 @@ static const char *update_flag(struct inquiry *q, const struct flag_match *m)
 	return why_text(q, "%s %s ", m->flag->update, why_quote(q, m->value));
 }
 
+/* A command that is written as one word has its arguments in the program's name. */
+static const char *shown_program(struct inquiry *q, const char *program)
+{
+	size_t n = strcspn(program, " \t\n=");
+	if (!q->facts->files_hidden || !program[n])
+		return program;
+	return why_text(q, "%.*s ...", (int)n, program);
+}
+
 static void show_arguments(struct inquiry *q, struct finding *f, const struct str_list *args)
 {
 	if (!q->facts->files_hidden)
@@ -141,8 +150,9 @@ static struct finding *flags_for_program(struct inquiry *q, int severity, const 
 	if (flag_at(q, args, 0).flag)
 		return misplaced_flags(q, severity, args, FIRST_WAS_RUN);
 
-	struct finding *f = why_add(q, severity, FOUND_FLAGS,
-	                            "`%.80s` stands after the image, where the program's name belongs", args->v[0]);
+	struct finding *f =
+		why_add(q, severity, FOUND_FLAGS, "`%.80s` stands after the image, where the program's name belongs",
+	                shown_program(q, args->v[0]));
 	show_arguments(q, f, args);
 	finding_mend(f, "a flag of meshctl goes before the image; one of the program goes after the program's name");
 	why_update(q, f, "--args %s",
@@ -320,6 +330,8 @@ static struct finding *needs_shell(struct inquiry *q, int severity, const struct
 		why_add(q, severity, t->status.state == MD_TASK_COMPLETE ? FOUND_ENDS : FOUND_CRASH,
 	                "the program has got `%.80s` as an argument, because no shell runs its command", first);
 	f->plain_text = "its command needs a shell, and has none";
+	if (q->facts->files_hidden)
+		str_set(&f->text, f->plain_text);
 	finding_mend(f, "run the command through sh -c");
 	if (!has_entrypoint(c) && *c->args.v[0] != '-')
 		why_update(q, f, "--args %s", why_quotef(q, "sh -c %s", why_quote(q, buf_str(&line))));
@@ -334,8 +346,9 @@ static struct finding *not_executable(struct inquiry *q, int severity, const str
 	const char *place = m ? why_text(q, "mount at %s", m->target) : "image";
 	const char *rest = arguments_after(q, t, words);
 
-	struct finding *f = why_add(q, severity, FOUND_COMMAND,
-	                            "`%.80s` is in the %s, but is no program that may be run", program, place);
+	struct finding *f =
+		why_add(q, severity, FOUND_COMMAND, "`%.80s` is in the %s, but is no program that may be run",
+	                shown_program(q, program), place);
 	finding_mend(f, "make it executable there (chmod +x), or run it through its interpreter");
 	why_update(q, f, "--entrypoint sh --args %s",
 	           why_quotef(q, "%s%s%s", why_words(q, words, 0), *rest ? " " : "", rest));
@@ -354,7 +367,8 @@ static struct finding *exec_failed(struct inquiry *q, int severity, const struct
 	if (t->status.cause == CAUSE_NOT_EXECUTABLE)
 		return not_executable(q, severity, t, words);
 
-	struct finding *f = why_add(q, severity, FOUND_COMMAND, "the image has no program `%.80s`", program);
+	struct finding *f =
+		why_add(q, severity, FOUND_COMMAND, "the image has no program `%.80s`", shown_program(q, program));
 	mend_program(q, f, t, words);
 	return f;
 }

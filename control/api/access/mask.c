@@ -41,12 +41,49 @@ static void put_address(struct buf *out, const char *text, size_t n)
 	buf_put(out, at, n - (size_t)(at - text));
 }
 
+/* In the errors of runc and crun, these words precede a program that cannot be run. Each ends with the opening quote. */
+static const char *const before_program[] = {
+	"exec: \"", "executable file `", "container process `", "library?) `", "the path `", "cannot find `",
+};
+
+/*
+ * A command that is written as one word has its arguments in the program's name. The text ends with them, because they
+ * may hold a quote, and runc repeats them.
+ */
+static void hide_arguments(struct buf *text)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(before_program); i++) {
+		const char *all = buf_str(text);
+		const char *words = strstr(all, before_program[i]);
+		if (!words)
+			continue;
+
+		const char *program = words + strlen(before_program[i]);
+		const char *end = program + strcspn(program, " \t\n=\\`\"");
+		char quote = program[-1];
+		if (!*end || *end == quote)
+			continue;
+
+		struct buf shown = { 0 };
+		buf_put(&shown, all, (size_t)(end - all));
+		buf_printf(&shown, " " MASK "%c", quote);
+		buf_fini(text);
+		*text = shown;
+	}
+}
+
+static void put_error(struct buf *out, const char *text)
+{
+	put_address(out, text, strlen(text));
+	hide_arguments(out);
+}
+
 void mask_text(char **text)
 {
 	struct buf b = { 0 };
-	if (!*text || !strchr(*text, '@'))
+	if (!*text || !strpbrk(*text, "@`\""))
 		return;
-	put_address(&b, *text, strlen(*text));
+	put_error(&b, *text);
 	free(*text);
 	*text = buf_take_str(&b);
 }
@@ -198,8 +235,8 @@ static bool walk(json_t *j, const char *name)
 		if (s && options) {
 			put_option(&text, key, s);
 			changed |= replace(v, &text);
-		} else if (s && !chosen && names(" Err Error Message ", key)) {
-			put_address(&text, s, strlen(s));
+		} else if (s && !chosen && names(" Err Error Message Reason ", key)) {
+			put_error(&text, s);
 			changed |= replace(v, &text);
 		} else if (json_is_object(v) || json_is_array(v)) {
 			bool log = names(" LogConfig ", name) && names(" Config ", key);
@@ -212,11 +249,21 @@ static bool walk(json_t *j, const char *name)
 /* Spares other answers the parser. */
 static bool may_have_credentials(const char *json)
 {
-	static const char *const signs[] = {
-		"@",           "Options\"",      "Opts\"",       "LogConfig\"",   "\"Env\"",
-		"\"Command\"", "\"Entrypoint\"", "\"Test\"",     "\"CreatedBy\"", "\"Processes\"",
-		"\"Args\"",    "\"Cmd\"",        "\"Arguments\""
-	};
+	static const char *const signs[] = { "@",
+		                             "Options\"",
+		                             "Opts\"",
+		                             "LogConfig\"",
+		                             "\"Env\"",
+		                             "\"Command\"",
+		                             "\"Entrypoint\"",
+		                             "\"Test\"",
+		                             "\"CreatedBy\"",
+		                             "\"Processes\"",
+		                             "\"Args\"",
+		                             "\"Cmd\"",
+		                             "\"Arguments\"",
+		                             "`",
+		                             "exec: " };
 	for (size_t i = 0; i < ARRAY_SIZE(signs); i++)
 		if (strcasestr(json, signs[i]))
 			return true;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: hides credentials in the JSON answers that read-only users get: options of volumes, log drivers and networks,
- *       the values of variables, the arguments of commands, and passwords in addresses that error texts repeat. It
- *       reads finished answers, so it also works on those of other nodes.
+ *       the values of variables, the arguments of commands, and the passwords and arguments that error texts repeat.
+ *       It reads finished answers, so it also works on those of other nodes.
  * Pure: no state.
  */
 #pragma once
@@ -12,7 +12,7 @@
 
 #define MASK "********"
 
-/* Hides passwords in the addresses of a text, as those in errors are hidden. *text is on the heap, or NULL. */
+/* Hides the passwords and arguments that a text repeats, as in errors. *text is on the heap, or NULL. */
 void mask_text(char **text);
 /* Appends the program of a command line, and MASK in place of its arguments. */
 void mask_command(struct buf *out, const char *line);

@@ -201,7 +201,7 @@ static bool matches(const struct filters *f, const struct event *ev)
 	return filters_match(f, &facts);
 }
 
-/* The action of an exec has its command line, as in "exec_start: psql -c ...". */
+/* The action of an exec has its command line, as in "exec_start: psql -c ...". An attribute may repeat an error. */
 static void write_masked(struct buf *out, const struct event *ev)
 {
 	struct event shown = *ev;
@@ -212,7 +212,15 @@ static void write_masked(struct buf *out, const struct event *ev)
 		mask_command(&action, line + 1);
 		shown.action = (char *)(uintptr_t)buf_str(&action);
 	}
+
+	shown.attrs = (struct str_map){ 0 };
+	LIST_EACH(&ev->attrs, const struct str_pair, p) {
+		CLEAN_FREE char *value = xstrdup(p->value);
+		mask_text(&value);
+		smap_set(&shown.attrs, p->key, value);
+	}
 	event_write(out, &shown);
+	smap_clear(&shown.attrs);
 }
 
 /* Returns false when the reader must drain first. */

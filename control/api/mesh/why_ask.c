@@ -172,7 +172,7 @@ void why_ask_start(struct api *a, const struct store *s, const struct why_subjec
 		finish_soon(w);
 }
 
-/* Errors of tasks may repeat an address with a password. Events have no user, so nobody is shown those. */
+/* Errors of tasks may repeat a password or arguments. Events have no user, so nobody is shown those. */
 static void hide_passwords(struct finding *f)
 {
 	mask_text(&f->text);

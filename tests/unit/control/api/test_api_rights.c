@@ -244,6 +244,10 @@ static void what_is_masked(void **)
 		{ "{\"LogConfig\":{\"Config\":{\"loki-url\":\"a\"}}}",
 		  "{\"LogConfig\":{\"Config\":{\"loki-url\":\"" MASK "\"}}}" },
 		{ "{\"Err\":\"cannot mount //anna:a@nas/x\"}\n", "{\"Err\":\"cannot mount //anna:" MASK "@nas/x\"}\n" },
+		{ "{\"Err\":\"executable file `db -p a` not found\"}", "{\"Err\":\"executable file `db " MASK "`\"}" },
+		{ "{\"Message\":\"exec: \\\"/db -p a\\\": stat /db -p a: no such file\"}",
+		  "{\"Message\":\"exec: \\\"/db " MASK "\\\"\"}" },
+		{ "{\"Err\":\"executable file `db` not found\"}", NULL },
 		{ "{\"Err\":\"https://registry:5000/v2/: no app@sha256:00\"}", NULL },
 		{ "{\"Networks\":{\"options\":{\"Gateway\":\"10.0.0.1\"}},\"Config\":{\"User\":\"a\"}}", NULL },
 	};

@@ -213,6 +213,15 @@ static void another_entrypoint_keeps_the_arguments(void **)
 	}
 }
 
+static void a_read_only_user_gets_no_arguments_from_a_command_of_one_word(void **)
+{
+	struct md_task *t = add_task(add_service(1, "web", "'ContainerSpec':{'Args':['db -p a']}"), MD_TASK_FAILED, 2);
+	t->status.cause = CAUSE_NO_PROGRAM;
+	expect("web", "error command: the image has no program `db -p a`", "quotes");
+	why_facts_hide_files(&facts);
+	expect("web", "error command: the image has no program `db ...`", "quotes");
+}
+
 static void a_mistyped_label_is_given_to_no_node(void **)
 {
 	static const char *const rows[][3] = {
@@ -394,6 +403,7 @@ int main(void)
 		TEST(no_empty_directory_is_advised_to_a_reader),
 		TEST(a_port_in_use_names_the_pod),
 		TEST(another_entrypoint_keeps_the_arguments),
+		TEST(a_read_only_user_gets_no_arguments_from_a_command_of_one_word),
 		TEST(a_late_check_is_known_by_its_flag),
 		TEST(a_complaint_of_the_runtime_names_what_is_at_fault),
 		TEST(the_words_of_a_check_do_not_make_it_late),
