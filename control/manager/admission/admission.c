@@ -142,7 +142,7 @@ static int check_new(const struct admission *a, struct md_service_spec *spec, st
 	if (rc)
 		return rc;
 	admission_warn_of_aliases(a->store, spec, a->warnings);
-	return spec_refuse_service(spec, NULL, err);
+	return spec_refuse_service(a->store, spec, NULL, err);
 }
 
 int admission_create_service(const struct admission *a, const struct md_service_spec *given, struct mesh_rng *rng,
@@ -268,7 +268,7 @@ void admission_list_errors(const struct admission *a, const struct md_service_sp
 	if (!rc && old)
 		admission_note(all, check_same_kind(old, &spec, &err), &err);
 	if (!rc)
-		admission_note(all, spec_refuse_service(&spec, old ? &old->spec : NULL, &err), &err);
+		admission_note(all, spec_refuse_service(a->store, &spec, old ? &old->spec : NULL, &err), &err);
 }
 
 int admission_update_service(const struct admission *a, const struct md_service *old,
@@ -286,7 +286,7 @@ int admission_update_service(const struct admission *a, const struct md_service 
 	if (!rc)
 		rc = check_same_kind(old, &spec, err);
 	if (!rc)
-		rc = spec_refuse_service(&spec, &old->spec, err);
+		rc = spec_refuse_service(a->store, &spec, &old->spec, err);
 	if (!rc) {
 		struct md_service *sv = store_tx_edit(a->tx, STORE_SERVICE, old->meta.id);
 		enum spec_origin origin = is_from_file(given) ? SPEC_DEPLOYED : SPEC_UPDATED;

@@ -135,14 +135,14 @@ static void check_task(struct str_list *faults, const struct md_task_spec *t)
 }
 
 /* A placeholder can bring a line break into the host name, from a label of the service. */
-static void check_service(struct str_list *faults, const struct md_service_spec *s)
+static void check_service(struct str_list *faults, const struct store *store, const struct md_service_spec *s)
 {
 	const struct tmpl_vars v = {
 		.service_name = s->name, .service_labels = &s->labels, .node_id = "", .task_id = ""
 	};
 	CLEAN_FREE char *hostname = NULL;
 	check_task(faults, &s->task);
-	protections_list_faults(s, faults);
+	protections_list_faults(store, s, faults);
 	if (s->task.container && !tmpl_expand_str(&v, s->task.container->hostname, &hostname, NULL))
 		check_name(faults, "hostname", hostname);
 }
@@ -154,12 +154,13 @@ int spec_refuse_container(const struct md_task_spec *t, struct mesh_err *err)
 	return refuse(&faults, NULL, err);
 }
 
-int spec_refuse_service(const struct md_service_spec *s, const struct md_service_spec *old, struct mesh_err *err)
+int spec_refuse_service(const struct store *store, const struct md_service_spec *s, const struct md_service_spec *old,
+                        struct mesh_err *err)
 {
 	struct str_list faults = { 0 }, stored = { 0 };
-	check_service(&faults, s);
+	check_service(&faults, store, s);
 	if (old && faults.n)
-		check_service(&stored, old);
+		check_service(&stored, store, old);
 	return refuse(&faults, &stored, err);
 }
 

@@ -10,10 +10,12 @@
 
 #include "control/model/objects/common.h"
 
+struct store;
+
 [[nodiscard]] int spec_refuse_container(const struct md_task_spec *t, struct mesh_err *err);
 /* old: the stored spec; NULL for a new service. */
-[[nodiscard]] int spec_refuse_service(const struct md_service_spec *s, const struct md_service_spec *old,
-                                      struct mesh_err *err);
+[[nodiscard]] int spec_refuse_service(const struct store *store, const struct md_service_spec *s,
+                                      const struct md_service_spec *old, struct mesh_err *err);
 [[nodiscard]] int spec_refuse_endpoint(const struct md_network_config *c, struct mesh_err *err);
 /* A name for a line of a container's files. what: "hostname". */
 [[nodiscard]] int spec_refuse_name(const char *what, const char *name, struct mesh_err *err);

@@ -52,75 +52,153 @@ static bool policy_admits_everybody(const struct md_service_spec *spec, const st
 	return !smap_get(&spec->labels, MD_LABEL_ALLOW_FROM);
 }
 
-static bool is_public(const struct md_service_spec *spec, const struct md_labels *l, const struct md_port *p)
+static bool is_loopback_range(const char *range)
+{
+	struct ip_addr ip;
+	unsigned bits;
+	if (ip_addr_parse(range, &ip, &bits) || !ip_addr_is_loopback(&ip))
+		return false;
+	return bits >= (ip_addr_is_v4(&ip) ? 8 : 128);
+}
+
+/* Any other address limits no clients. A private one does not either, because clouds translate public addresses to it. */
+static bool is_on_loopback_only(const struct md_service_spec *spec, const struct md_port *p)
 {
 	CLEAN_STRS struct str_list addresses = { 0 };
 	md_port_addresses(&spec->labels, p, &addresses);
-	return p->protocol == MD_PROTO_TCP && has_everybody(&addresses) && has_everybody(&l->sources) &&
+
+	for (size_t i = 0; i < addresses.n; i++)
+		if (!is_loopback_range(addresses.v[i]))
+			return false;
+	return addresses.n > 0;
+}
+
+static bool is_public(const struct md_service_spec *spec, const struct md_labels *l, const struct md_port *p)
+{
+	bool limits_sources = p->mode != MD_PUBLISH_HOST && !has_everybody(&l->sources);
+	return p->protocol == MD_PROTO_TCP && !is_on_loopback_only(spec, p) && !limits_sources &&
 	       policy_admits_everybody(spec, l, p->target);
 }
 
-static bool is_named_by_a_route(const struct md_http *all, uint32_t port)
+static bool is_named_by_a_further_route(const struct md_http *all, uint32_t port)
 {
 	MD_HTTP_EACH(all, r)
-		if (r->port == port)
+		if (r->name && r->port == port)
 			return true;
 	return false;
 }
 
-static void list_open_port(const struct md_http *all, uint32_t published, struct str_list *faults)
+/* The routes in all belong to owner. They call target, which is the owner itself or a service of its split. */
+static void list_open_port(const struct md_service_spec *owner, const struct md_http *all,
+                           const struct md_service_spec *target, uint32_t published, struct str_list *faults)
 {
 	static const char advice[] = "remove that port, or limit it with " LABEL_SOURCES " or to 127.0.0.1";
+	CLEAN_FREE char *tasks = target == owner
+	                                 ? xstrdup("the tasks")
+	                                 : xasprintf("%s, which is in the split of %s,", target->name, owner->name);
+	uint32_t main_port = md_http_port(&target->labels);
 
 	MD_HTTP_EACH(all, r) {
 		if (!r->hosts.n || !door_options_protect(&r->options))
 			continue;
 
-		uint32_t port = r->port ? r->port : all->port;
+		uint32_t port = r->name && r->port ? r->port : main_port;
 		if (port == published) {
 			strs_addf(faults,
-			          "port %u of the tasks is published to everybody, which leads past the protection of "
+			          "port %u of %s is published to everybody, which leads past the protection of "
 			          "its host name: %s",
-			          published, advice);
+			          published, tasks, advice);
 			return;
 		}
-		if (!port && !is_named_by_a_route(all, published)) {
+		if (!port && !is_named_by_a_further_route(all, published)) {
 			strs_addf(faults,
-			          "port %u of the tasks is published to everybody, and may be that of the protected "
+			          "port %u of %s is published to everybody, and may be that of the protected "
 			          "host name: if it is, %s; if not, name the other port in " MD_LABEL_HTTP_PORT,
-			          published, advice);
+			          published, tasks, advice);
 			return;
 		}
 	}
 }
 
-static void list_open_ports(const struct md_service_spec *spec, struct str_list *faults)
+static void list_open_ports_of(const struct md_service_spec *owner, const struct md_service_spec *target,
+                               struct str_list *faults)
 {
-	if (!spec->endpoint || !md_has_names(&spec->labels))
+	if (!target->endpoint || !md_has_names(&owner->labels))
+		return;
+
+	__attribute__((cleanup(md_http_fini))) struct md_http all = { 0 };
+	if (md_http_parse(&owner->labels, &all, NULL))
 		return;
 
 	struct md_labels l;
-	if (!md_labels_parse(&spec->labels, &l, NULL))
-		LIST_EACH(&spec->endpoint->ports, const struct md_port, p)
-			if (is_public(spec, &l, p))
-				list_open_port(&l.http, p->target, faults);
+	if (!md_labels_parse(&target->labels, &l, NULL))
+		LIST_EACH(&target->endpoint->ports, const struct md_port, p)
+			if (is_public(target, &l, p))
+				list_open_port(owner, &all, target, p->target, faults);
 	md_labels_fini(&l);
 }
 
-void protections_list_faults(const struct md_service_spec *spec, struct str_list *faults)
+/* Looks at the owner's split: at all its services if svc is the owner, and otherwise only at svc. */
+static void list_open_ports_of_split(const struct store *s, const struct md_service *owner,
+                                     const struct md_service *svc, struct str_list *faults)
+{
+	CLEAN_VEC struct exposed targets = { 0 };
+	struct md_labels l;
+	if (!md_labels_parse(&owner->spec.labels, &l, NULL))
+		exposure_targets(s, owner, &l, &targets);
+	md_labels_fini(&l);
+
+	for (size_t i = 0; i < targets.len; i++) {
+		const struct md_service *target = targets.data[i];
+		if (target != owner && (svc == owner || svc == target))
+			list_open_ports_of(&owner->spec, &target->spec, faults);
+	}
+}
+
+static bool splits_names(const struct str_map *labels)
+{
+	return md_has_names(labels) && (smap_get(labels, MD_LABEL_SPLIT) || md_has_split_rules(labels));
+}
+
+static void list_open_ports(const struct store *s, const struct md_service_spec *spec, struct str_list *faults)
+{
+	list_open_ports_of(spec, spec, faults);
+
+	bool publishes = spec->endpoint && spec->endpoint->ports.n;
+	bool may_be_target = publishes && store_services_naming(s).n;
+	if (!may_be_target && !splits_names(&spec->labels))
+		return;
+
+	/* A split may name a service before it exists, so the names are looked up in a draft that has it. */
+	const struct md_service *stored = store_by_name(s, STORE_SERVICE, spec->name);
+	struct md_service svc = stored ? *stored : (struct md_service){ .meta.id = "new" };
+	svc.spec = *spec;
+	struct store *draft = store_draft_new(s);
+	store_draft_put(draft, STORE_SERVICE, &svc);
+
+	struct store_list naming = store_services_naming(draft);
+	for (size_t i = 0; i < naming.n; i++) {
+		const struct md_service *owner = naming.v[i];
+		if (splits_names(&owner->spec.labels))
+			list_open_ports_of_split(draft, owner, &svc, faults);
+	}
+	store_draft_free(draft);
+}
+
+void protections_list_faults(const struct store *s, const struct md_service_spec *spec, struct str_list *faults)
 {
 	list_misplaced(spec, faults);
-	list_open_ports(spec, faults);
+	list_open_ports(s, spec, faults);
 }
 
 /* ---- rollbacks ---- */
 
-static char *new_fault(const struct md_service_spec *was, const struct md_service_spec *is)
+static char *new_fault(const struct store *s, const struct md_service_spec *was, const struct md_service_spec *is)
 {
 	CLEAN_STRS struct str_list before = { 0 };
 	CLEAN_STRS struct str_list after = { 0 };
-	list_open_ports(was, &before);
-	list_open_ports(is, &after);
+	list_open_ports(s, was, &before);
+	list_open_ports(s, is, &after);
 
 	for (size_t i = 0; i < after.n; i++)
 		if (!strs_has(&before, after.v[i]))
@@ -148,7 +226,7 @@ static char *loss_with(const struct store *s, const struct md_service *svc, cons
 	store_draft_free(after);
 	store_draft_free(before);
 
-	return loss ? loss : new_fault(&svc->spec, spec);
+	return loss ? loss : new_fault(s, &svc->spec, spec);
 }
 
 /* Is the label one of a further route that sets a protection? */

@@ -104,18 +104,20 @@ static void services(void **)
 /* So it can be scaled and updated, but gets no further fault. */
 static void a_stored_service_keeps_its_faults(void **)
 {
+	struct store *s = store_new();
 	struct md_service_spec old = { 0 }, spec = { 0 };
 	struct mesh_err err = { 0 };
 	old.task.container = XNEW(struct md_container_spec);
 	str_set(&old.task.container->hostname, "a\nb");
 	sch_copy(&md_service_spec_schema, &spec, &old);
 	str_set(&spec.task.container->image, "bb:2");
-	assert_int_equal(spec_refuse_service(&spec, NULL, &err), MESH_E_INVALID);
-	assert_int_equal(spec_refuse_service(&spec, &old, &err), 0);
+	assert_int_equal(spec_refuse_service(s, &spec, NULL, &err), MESH_E_INVALID);
+	assert_int_equal(spec_refuse_service(s, &spec, &old, &err), 0);
 	strs_add(&spec.task.container->hosts, "a\nb");
-	assert_int_equal(spec_refuse_service(&spec, &old, &err), MESH_E_INVALID);
+	assert_int_equal(spec_refuse_service(s, &spec, &old, &err), MESH_E_INVALID);
 	sch_clear(&md_service_spec_schema, &old);
 	sch_clear(&md_service_spec_schema, &spec);
+	store_free(s);
 }
 
 #define BRIDGE "'com.docker.network.bridge."

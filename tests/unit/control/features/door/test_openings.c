@@ -157,11 +157,26 @@ static void a_protection_that_cannot_work_is_refused(void **)
 	UPDATE("shop", "mesh.http.port=80 mesh.publish.sources=192.0.2.0/24");
 	REFUSED(try_update("shop", "mesh.publish.sources=0.0.0.0/0", NULL), "leads past");
 	UPDATE("shop", "mesh.publish.sources mesh.publish.ports=127.0.0.1:8080:80");
+	REFUSED(try_update("shop", "mesh.publish.ports=192.0.2.11:8080:80", NULL), "leads past");
+	REFUSED(try_update("shop", "mesh.publish.ports=10.0.0.2:8080:80", NULL), "leads past");
 	add_network("back", "allow");
 	set_scale(&w, "shop", 0);
 	run();
 	DONE(try_update("shop", "mesh.publish.ports mesh.allow.from=192.0.2.0/24", join_back));
 	REFUSED(try_update("shop", "mesh.allow.from=outside", NULL), "leads past");
+}
+
+static void a_service_of_a_split_may_not_lead_past_a_protection(void **)
+{
+	CREATE("early", "mesh.http.port=80 :8080");
+	REFUSED(try_create("shop", SHOP ADMIN " mesh.split=shop=1,early=1", NULL),
+	        "early, which is in the split of shop");
+
+	CREATE("shop", SHOP ADMIN " mesh.split=shop=1,late=1");
+	REFUSED(try_create("late", "mesh.http.port=80 :8081", NULL), "leads past");
+	CREATE("late", "mesh.http.port=81 :8081");
+	REFUSED(try_update("late", "mesh.http.port=80", NULL), "leads past");
+	UPDATE("late", "mesh.http.port=80 mesh.publish.sources=192.0.2.0/24");
 }
 
 static void a_stored_service_with_such_a_protection_can_be_updated(void **)
@@ -396,6 +411,7 @@ int main(void)
 		TEST(client_certificates_are_a_protection_too),
 		TEST(a_changed_path_may_get_past_a_protection),
 		TEST(a_protection_that_cannot_work_is_refused),
+		TEST(a_service_of_a_split_may_not_lead_past_a_protection),
 		TEST(a_stored_service_with_such_a_protection_can_be_updated),
 		TEST(an_automatic_rollback_keeps_the_protections),
 		TEST(an_update_pauses_if_its_rollback_would_lead_past_a_protection),
