@@ -301,3 +301,57 @@ def test_the_line_of_a_broken_answer_has_its_status_and_blames_the_task(p: Proxy
     if haproxy_version() < (2, 8):
         states = [line[6].split("!")[1][:2] for line in p.requests()]
         assert sum(state in ("SD", "sD", "LH") for state in states) == 2, states
+
+
+HINTS = b"HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\nHTTP/1.1 200 OK\r\nContent-Type: text/csv\r\n"
+# A row has the part of an answer that follows the hints in one packet, its rest, and the body. None stands for one that breaks off.
+HINTED: list[tuple[bytes, bytes | None, bytes | None]] = [
+    (b"Content-Length: 2\r\n\r\na", b"b", b"ab"),
+    (b"Content-Length: 2\r\n\r\nab", b"", b"ab"),
+    (b"Content-Length: 0\r\n\r\n", b"", b""),
+    (b"Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n", b"1\r\nb\r\n0\r\n\r\n", b"ab"),
+    (b"Transfer-Encoding: chunked\r\n\r\n", b"2\r\nab\r\n0\r\n\r\n", b"ab"),
+    (b"Transfer-Encoding: chunked\r\n\r\n2\r\nab\r\n0\r\n\r\n", b"", b"ab"),
+    (b"Transfer-Encoding: chunked\r\n\r\n0\r\n\r\n", b"", b""),
+    (b"Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n", None, None),
+    (b"Connection: close\r\n\r\na", b"b", b"ab"),
+]
+
+
+def hinted_body(p: Proxy, version: Version, host: str, first: bytes, rest: bytes | None) -> bytes | None:
+    """The body that a client gets, or None if it fails. The task sends the rest when the client has the head."""
+    async def run() -> bytes | None:
+        has_head = asyncio.Event()
+
+        async def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            with contextlib.closing(writer), contextlib.suppress(asyncio.CancelledError):
+                await reader.readuntil(b"\r\n\r\n")
+                writer.write(HINTS + first)
+                await has_head.wait()
+                writer.write(rest or b"")
+
+        s = p.machine.socket()
+        with p.machine.entered():
+            server = await asyncio.start_server(connected, TASK, PORT)
+        s.connect((NODE, 80))
+        c = version(*await asyncio.open_connection(sock=s))
+        with contextlib.closing(server), contextlib.closing(c.writer):
+            x: Http1 | Stream = c if isinstance(c, Http1) else Stream(c)
+            await x.send_head([(":method", "GET"), (":scheme", "http"), (":authority", host), (":path", "/")], end=True)
+            assert [value(await x.head(), ":status") for _ in range(2)] == ["103", "200"]
+            has_head.set()
+            if isinstance(x, Http1):
+                x.tunnel = first.startswith(b"Connection: close")  # Such a body ends with its connection.
+            try:
+                return await read_all(x)
+            except Broken:
+                return None
+
+    return asyncio.run(asyncio.wait_for(run(), PATIENCE_S))
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_an_answer_that_follows_hints_at_once_stays_whole(p: Proxy, version: Version) -> None:
+    for host, (first, rest, body) in itertools.product(["web.test", "zip.test"], HINTED):
+        assert hinted_body(p, version, host, first, rest) == body, (host, first)
+    assert "Lua" not in p.errors() and p.warnings() == []

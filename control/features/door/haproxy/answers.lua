@@ -183,11 +183,27 @@ local function needs_watch(txn)
 	return txn.sf:res_ver() == '2.0' and txn.f:res_fhdr_cnt('content-length') == 0 and not type:find('^application/grpc[+;]')
 end
 
+-- All requests of HTTP/1 share this filter. It has a callback only for an answer with a false end, which config.c describes.
+local of_http1 = {}
+
+local function remove_false_end(_, txn, message)
+	of_http1.http_headers = nil
+	if message:is_resp() and txn:get_var('txn.false_end') then message:unset_eom() end
+end
+
+-- No other request runs between this mark and the callback.
+core.register_converters('mark_false_end', function(value)
+	of_http1.http_headers = remove_false_end
+	return value
+end)
+
 local unwatched = {}
 unwatched.__index = unwatched
 
 function unwatched.http_headers(answer, txn, message)
-	if not message:is_resp() or not needs_watch(txn) then return end
+	if not message:is_resp() then return end
+	remove_false_end(answer, txn, message)
+	if not needs_watch(txn) then return end
 	answer.status = txn.f:status()
 	setmetatable(answer, watched)
 	filter.register_data_filter(answer, message.channel)
@@ -201,7 +217,7 @@ local broken_answer = { id = 'broken_answer', flags = filter.FLT_CFG_FL_HTX, htt
 	http_payload = watched.http_payload, http_end = watched.http_end, end_analyze = watched.end_analyze }
 
 function broken_answer.new()
-	if not next_is_http2 then return end
+	if not next_is_http2 then return of_http1 end
 	next_is_http2 = false
 	return setmetatable({}, unwatched)
 end

@@ -179,10 +179,31 @@ static void put_no_answer_filter(struct buf *out)
 	              ".endif\n.endif\n");
 }
 
-/* answers.lua resets a stream of HTTP/2 whose answer breaks off. The filter must follow the compressor, which removes lengths. */
+/*
+ * HAProxy 2.6 marks a status 1xx of HTTP/1 as the end of the message. If the answer comes before that status is passed on, it
+ * inherits the mark, and ends with its first buffer. A true end has the whole declared length, or the block that follows
+ * the last chunk.
+ */
+static void put_false_end_mark(struct buf *out)
+{
+	static const char mark[] = "http-after-response set-var(txn.false_end) int(1),lua.mark_false_end "
+				   "if { internal.htx.has_eom } !{ res.ver 2.0 }";
+
+	rule(out, mark, "{ res.body_len,set-var(txn.arrived) -m found } { res.body_size,sub(txn.arrived) gt 0 }");
+	rule(out, mark,
+	     "{ res.fhdr_cnt(content-length) 0 } !{ internal.htx_blk.type(tail) HTX_BLK_EOT } "
+	     "!{ status 101 204 304 } !{ method HEAD CONNECT }");
+}
+
+/*
+ * answers.lua removes a false end, and resets a stream of HTTP/2 whose answer breaks off. The filter must follow the
+ * compressor, which removes lengths.
+ */
 static void put_broken_answer_filter(struct buf *out)
 {
-	buf_puts(out, ".if version_before(2.8)\n.if feature(LUA)\n\tfilter lua.broken_answer\n.endif\n.endif\n");
+	buf_puts(out, ".if version_before(2.8)\n.if feature(LUA)\n\tfilter lua.broken_answer\n");
+	put_false_end_mark(out);
+	buf_puts(out, ".endif\n.endif\n");
 }
 
 /* These rules choose no backend. They tell the filters about the request, and no other request runs before the filters begin. */
@@ -652,6 +673,7 @@ static void put_internal(struct buf *out, const struct door_want *w)
 {
 	put_internal_frontend(out, w);
 	put_internal_next_backend(out, "internal.http", "");
+	put_broken_answer_filter(out);
 	put_internal_next_backend(out, "internal.h2c", DOOR_H2_WORDS);
 	put_no_answer_filter(out);
 	put_broken_answer_filter(out);
@@ -705,6 +727,7 @@ void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out)
 	if (w->webhooks)
 		buf_puts(out, DOOR_WEBHOOK_BACKEND);
 	put_next_backend(out, w, "next.http", "");
+	put_broken_answer_filter(out);
 	put_next_backend(out, w, "next.h2c", DOOR_H2_WORDS);
 	put_no_answer_filter(out);
 	put_broken_answer_filter(out);
