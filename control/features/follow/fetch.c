@@ -4,7 +4,6 @@
 #include "base/text/base64.h"
 #include "control/features/follow/requests.h"
 #include "control/manager/store/restoring.h"
-#include "control/features/follow/requests.h"
 #include "control/manager/store/secret_text.h"
 #include "control/model/json.h"
 #include "control/model/labels/labels.h"

@@ -138,14 +138,14 @@ def test_an_unchanged_deploy_says_once_what_backups_gain(site: Site, tmp_path: P
     def bound() -> int:
         return sum(bool(c["Bound"]) for v in site.lab.get(1, "/_mesh/volumes")["Volumes"] for c in v["Copies"])
 
-    provide(site, "/srv/whole", "/srv/single")
+    provide(site, "/srv/whole", "/srv/alone")
     site.ctl("backup", "configure", *Restic(tmp_path).flags)
-    db = service("/srv/whole:/d", "/srv/single/settings:/settings", "/anonymous", placement=ON_N2)
+    db = service("/srv/whole:/d", "/srv/alone/settings:/settings", "/anonymous", placement=ON_N2)
     site.deploy(db=db)
     site.sh("db", "echo one | tee /d/rows /settings /anonymous/rows")
     wait_for(lambda: bound() == 3, 30, "the bindings")
 
-    gains = ["/srv/whole is saved", "/srv/single/settings is saved", "to /anonymous stays for its later tasks, and backups include it"]
+    gains = ["/srv/whole is saved", "/srv/alone/settings is saved", "to /anonymous stays for its later tasks, and backups include it"]
     tried = site.ctl("stack", "deploy", "--dry-run", "--resolve-image", "never", "-c", site.folder / "stack.yml", "shop")
     first, second = site.deploy(db=db), site.deploy(db=db)
     assert "is up to date" in first
