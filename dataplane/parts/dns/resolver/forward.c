@@ -134,7 +134,7 @@ static void fwd_try(struct resolver *s, struct fwd *f, unsigned server, int64_t 
 	fwd_append(s, f);
 }
 
-/* Begins the try at the next server, or ends the question when there have been enough. */
+/* Begins the try at the next server, or ends the question after the last. A client repeats it by itself. */
 static void fwd_next(struct resolver *s, struct fwd *f, int64_t now)
 {
 	enum dns_pair pair = dns_pair_of(s, f, now);
@@ -150,12 +150,11 @@ static void fwd_next(struct resolver *s, struct fwd *f, int64_t now)
 		dns_src_close(s, &f->src);
 		f->awaits_pair = true;
 		f->due = now + PAIR_POLL_NS;
-	} else if (f->tries >= MAX(f->servers.n, 2)) {
+	} else if (f->tries >= f->servers.n) {
 		fwd_fail(s, f, now);
 	} else {
-		unsigned server = f->tries % (unsigned)f->servers.n;
 		f->tries++;
-		fwd_try(s, f, server, now);
+		fwd_try(s, f, f->tries - 1, now);
 	}
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * The resolver's process on loopback sockets: names, forwarding to an upstream server that this test plays, cache,
- * retries, forged answers, TCP, changes while it runs, and its end.
+ * timeouts, forged answers, TCP, changes while it runs, and its end.
  */
 #include "tests/support/resolver_world.h"
 
@@ -195,31 +195,15 @@ static void test_many_at_once_in_any_order(void **)
 		assert_true(seen[i]);
 }
 
-static void test_retry_then_answer(void **)
-{
-	uint8_t m[600];
-	struct reply r;
-	send_query(31, "slow.example.org");
-	struct asked a = upstream_read(); /* gets no answer */
-	struct asked b = upstream_read();
-	assert_memory_equal(a.m + 2, b.m + 2, a.n - 2);
-	size_t n = upstream_answer(&b, m, 60, 5);
-	upstream_send(&b, m, n);
-	read_reply(&r);
-	assert_int_equal(r.id, 31);
-	assert_string_equal(r.ip, "192.0.2.5");
-}
-
 static void test_nobody_answers(void **)
 {
 	uint64_t before = dns_server_count(w.s, DNS_N_TIMEOUTS);
 	int64_t start = clock_mono_ns();
 	struct reply r = ask(41, "dead.example.org");
 	assert_int_equal(r.rcode, DNS_SERVFAIL);
-	assert_in_range((clock_mono_ns() - start) / NS_PER_MS, 3500, 8000);
+	assert_in_range((clock_mono_ns() - start) / NS_PER_MS, 1700, 8000);
 	(void)upstream_read();
-	(void)upstream_read();
-	assert_int_equal(dns_server_count(w.s, DNS_N_TIMEOUTS) - before, 2);
+	assert_int_equal(dns_server_count(w.s, DNS_N_TIMEOUTS) - before, 1);
 	/* A server without a listener fails at once. */
 	serve("127.0.0.1#1", "blue");
 	start = clock_mono_ns();
@@ -529,7 +513,6 @@ int main(void)
 		cmocka_unit_test(test_options_stay_between_two_ends),
 		cmocka_unit_test(test_refusals_are_followed_by_the_next),
 		cmocka_unit_test(test_many_at_once_in_any_order),
-		cmocka_unit_test(test_retry_then_answer),
 		cmocka_unit_test(test_nobody_answers),
 		cmocka_unit_test(test_host_resolv_conf),
 		cmocka_unit_test(test_internal_only),
