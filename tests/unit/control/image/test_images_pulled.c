@@ -105,6 +105,7 @@ static void an_image_of_another_node_is_the_one_asked_for(void **state)
 	assert_false(image_verify(docs, name, id)); /* a document that is not what its name says */
 	assert_false(image_verify(docs, "sha256:../../etc/passwd", id));
 	uv_close((uv_handle_t *)&n.timer, on_node_closed);
+	uv_run(&f->loop, UV_RUN_NOWAIT); /* The timer is on this stack. */
 }
 
 /* ---- registries ---- */
