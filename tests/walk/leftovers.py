@@ -14,6 +14,8 @@ MAPS = ["ifaces", "endpoints", "vips", "ports", "host_addrs", "nodes", "subnets"
 SPARE_FILES = 8  # of each kind: a leader, a new version and a node that has had tasks keep a few more
 # A node makes these when it first needs them, and keeps them.
 KEPT = re.compile(r"link \w+(hold|held|fw|fwin|fast)$|route \S+ (lo|\w+(hold|fw|fast))$|chain \w+ asleep$")
+# Every node with the nft driver has these. A node that began with the last release gains them by its upgrade.
+NEWER = re.compile(r"chain \w+ (note_answer|note_close|close_flow|end_by_task|end_by_client|keep_apart)$")
 
 Holdings = Mapping[str, int]
 
@@ -43,7 +45,7 @@ def holdings(node: Computer) -> Holdings:
     names = [*(f"link {link['ifname']}" for link in listed(node, "ip -j link")),
              *(f"route {route['dst']} {route.get('dev')}" for route in listed(node, "ip -j route") if route["dst"] not in left),
              *(f"chain {o['chain']['table']} {o['chain']['name']}" for o in ruleset if "chain" in o)]
-    counts = {name: 1 for name in names if not KEPT.match(name)}
+    counts = {name: 1 for name in names if not KEPT.match(name) and not NEWER.match(name)}
     counts.update({"addresses": sum(len(link["addr_info"]) for link in listed(node, "ip -j addr")), "routing rules": len(listed(node, "ip -j rule")),
                    "mounts": node.shell("cat /proc/mounts").stdout.count(f" {node.folder}/")})
     counts.update(open_files(node.daemon_pid()))
