@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <fts.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #include "base/os/clock.h"
@@ -55,6 +56,12 @@ static bool is_new_file(const FTSENT *e, const struct moments *at)
 	return is_after(st->st_mtim, at->created) || (at->filled.tv_sec && is_born_after(e, at->filled));
 }
 
+/* A task may be making its cache just now: the tag is empty at first, and may come after the walk has entered the directory. */
+static bool is_of_cache(const FTSENT *e, const char *top)
+{
+	return streq(e->fts_name, "CACHEDIR.TAG") || folder_file_is_cached(top, e->fts_path + strlen(top));
+}
+
 static struct moments moments_of(const struct agent_volume *v)
 {
 	struct moments at = { .created = { v->created_at / NS_PER_SEC, v->created_at % NS_PER_SEC } };
@@ -78,7 +85,8 @@ static bool has_new_file(const struct work *w, const struct agent_volume *v)
 	for (size_t n = 0; !found && (e = fts_read(tree)); n++) {
 		if (e->fts_info == FTS_D && folder_is_cache(e->fts_path))
 			(void)fts_set(tree, e, FTS_SKIP); /* It fails only for an unknown instruction. */
-		found = n >= ENTRIES_MAX || work_cancelled(w) || is_new_file(e, &at);
+		found = n >= ENTRIES_MAX || work_cancelled(w) ||
+		        (is_new_file(e, &at) && !is_of_cache(e, v->mountpoint));
 	}
 	(void)fts_close(tree); /* It was only read. */
 	return found;

@@ -47,7 +47,7 @@ def test_later_tasks_get_the_written_volume_and_the_files_of_their_image(fresh_l
     (tmp_path / "conf").write_text("a")
     conf = [f"{tmp_path}/conf:/app/conf:ro"]
     deploy(lab, image="db:one", volumes=conf)
-    in_task(lab, "mkdir /app/__pycache__ /app/cache && mkfifo /app/pipe && "
+    in_task(lab, "mkdir /app/__pycache__ /app/cache /app/begun && touch /app/begun/CACHEDIR.TAG && mkfifo /app/pipe && "
             "echo Signature: 8a477f597d28d172789f06886806bc55 | tee /app/__pycache__/a /app/cache/CACHEDIR.TAG /tmp/a")
     in_task(lab, "echo row >/data/rows && touch -t 200001010000 /data/rows")
     container = lab.running("shop_db")[0]["Status"]["ContainerStatus"]["ContainerID"]
