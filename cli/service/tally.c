@@ -62,9 +62,11 @@ static void overall(struct drawing *d, int64_t running, int64_t want)
 /* An error in one line of at most 75 bytes. */
 static void short_error(const char *error, char out[160])
 {
-	size_t n = strlen(error);
+	if (strlen(error) > 75)
+		snprintf(out, 160, "%.74s\xe2\x80\xa6", error);
+	else
+		snprintf(out, 160, "%s", error);
 
-	snprintf(out, 160, "%.*s%s", n > 75 ? 74 : (int)n, error, n > 75 ? "\xe2\x80\xa6" : "");
 	for (char *p = out; *p; p++)
 		if (*p == '\n')
 			*p = ' ';

@@ -99,9 +99,12 @@ void ebpf_set_firewall(struct ebpf *e, bool ipv4, bool ipv6, unsigned ifindex)
 		growth_prepare(e, TABLE_ADMITTED);
 	e->runtime->firewall_ifindex = ifindex;
 
-	uint32_t shared = ipv4 ? e->runtime->firewall & ABI_SHARED_BITS : 0;
-	__atomic_store_n(&e->runtime->firewall, shared | (ipv4 ? FIREWALL_IPV4 : 0) | (ipv6 ? FIREWALL_IPV6 : 0),
-	                 __ATOMIC_RELEASE);
+	uint32_t flags = 0;
+	if (ipv4)
+		flags |= FIREWALL_IPV4 | (e->runtime->firewall & ABI_SHARED_BITS);
+	if (ipv6)
+		flags |= FIREWALL_IPV6;
+	__atomic_store_n(&e->runtime->firewall, flags, __ATOMIC_RELEASE);
 }
 
 void ebpf_set_bridges(struct ebpf *e, uint64_t bridges)
