@@ -57,7 +57,7 @@ static_assert(sizeof(struct abi_addr) == 16, "address");
 	  "the second refusal of a connection to a task that may just have died: the client asks again")               \
 	X(WAKE_LATE, "wake_late", "the sleeping service had no task within 30 s")                                      \
 	X(WAKE_FULL, "wake_full", "too many clients wait for sleeping services")                                       \
-	X(CLEAR, "clear", "of an encrypted network, but it came in clear or cannot be encrypted here")                 \
+	X(CLEAR, "clear", "it must be encrypted, but came in clear or cannot be encrypted here")                       \
 	X(ALLOW_FROM, "allow_from", "the called service's label mesh.allow.from does not name the caller")             \
 	X(ALLOW_TO, "allow_to", "the calling service's label mesh.allow.to does not name who is called")               \
 	X(DEFAULT_DENY, "default_deny", "a network with mesh.default=deny, and the called service allows nobody")      \
@@ -116,6 +116,11 @@ struct abi_events {
  */
 #define ABI_VNI_ENCRYPTED 0x800000U
 #define ABI_SECRET_OVERHEAD 80 /* IP, UDP, WireGuard's header and tag, and what it pads */
+/* Is set above the 24 bits of a VNI while a packet of any network is on its way to or from WireGuard. Traces show it. */
+#define ABI_BY_WIREGUARD 0x80000000U
+/* The WireGuard device takes only packets with one of these marks, which unprivileged programs cannot set. */
+#define ABI_MARK_ENCRYPT 0x6b770001U
+#define ABI_MARK_IF_ENCRYPTED 0x6b770002U /* It is refused unless its node has NODE_SEND_ENCRYPTED. */
 
 /* Load-time configuration: "const volatile struct abi_config config" of every program. */
 struct abi_config {
@@ -255,9 +260,9 @@ struct abi_runtime {
 	__u64 bans;              /* nonzero: "bans" has entries */
 	__u64 bridges;           /* with firewall: bit (ifindex % 64) of each bridge */
 	__u64 sent_from; /* kernel: bit (port % 64) of the published ports that tasks sent from, see bpf/published/senders.h */
-	__u32 ipsec; /* nonzero: the machine has IPsec policies, so the stack sends the answers to clients */
-	__u32 pad;
-	__u64 bare;                        /* ABI_BARE_BIT of each entry of "bare_links" */
+	__u32 ipsec;    /* nonzero: the machine has IPsec policies, so the stack sends the answers to clients */
+	__u32 encrypts; /* zero: no entry of "nodes" has flags */
+	__u64 bare;     /* ABI_BARE_BIT of each entry of "bare_links" */
 	__u32 shortcuts_out, shortcuts_in; /* nonzero: this node sends by TCP shortcuts; it accepts offers of them */
 	__u64 names[ABI_NAMES];            /* secret random numbers, set once: see bpf/maps/names6.h */
 	__u32 shares[TABLE_UNSHARED]; /* entries that a service may make in one period; 0: the table has no overflow */
@@ -488,9 +493,11 @@ static_assert(sizeof(struct abi_published) == 8, "a word");
 struct abi_node {
 	__u32 ifindex; /* 0: send through the VXLAN device */
 	__be32 next_hop;
-	__u32 mtu;
+	__u16 mtu;
+	__u16 flags; /* enum abi_node_flags */
 	__be32 addr; /* the node's underlay address; 0 = free */
 };
+enum abi_node_flags { NODE_SEND_ENCRYPTED = 1, NODE_REFUSE_CLEAR = 2 };
 static_assert(sizeof(struct abi_node) == 16, "node");
 #define ABI_NODE_CACHE 1024
 #define ABI_NODE_CACHE_SLOT(addr) ((__u32)(addr) * 0x9e3779b1U >> 22)
@@ -886,10 +893,15 @@ struct abi_probe {
 	__u32 magic;
 	__u32 size; /* of the whole packet as it was sent, outer headers included */
 	__u64 token;
-	__u32 answer; /* 0: a request */
+	__u32 answer; /* enum abi_probe_answer; 0: a request */
 	__u32 kind;   /* enum abi_probe_kind */
 };
 static_assert(sizeof(struct abi_probe) == 24, "probe");
+enum abi_probe_answer {
+	ANSWER_RETURNED = 1,
+	ANSWER_CAME_ENCRYPTED = 2,  /* The request did, and the answer has gone the same way. */
+	ANSWER_SENDS_ENCRYPTED = 4, /* The node that answers has NODE_SEND_ENCRYPTED for the prober. */
+};
 enum abi_probe_kind {
 	PROBE_PLAIN,
 	PROBE_OFFER, /* struct abi_offer follows. A node without TCP shortcuts returns this kind unchanged */

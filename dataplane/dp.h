@@ -90,6 +90,7 @@ struct dp_host {
 	struct str_list lan_drivers; /* which of "macvlan", "ipvlan" and "vlan" the kernel has */
 	struct dp_keys keys;         /* of the devices that encrypt; the first is all zero: this node cannot, */
 	char clear_why[160];         /* and why */
+	struct dp_pairs pairs;
 	struct dp_paths paths;
 	char bulk_tcp[1024];                  /* how it goes to the other nodes, and why */
 	char fast_path[200];                  /* whether the nft driver takes it, and why; "" with the other driver */

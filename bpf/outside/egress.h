@@ -18,13 +18,21 @@ static __always_inline bool has_cluster_addr_at(struct __sk_buff *skb, __u32 off
 	return kind && *kind == HOST_ADDR_OF_CLUSTER;
 }
 
-GLOBAL_SUBPROG int egress_arrived(struct __sk_buff *skb, __be32 node)
+GLOBAL_SUBPROG int egress_arrived(struct __sk_buff *skb, const struct arrival *a)
 {
-	if (!is_node(node))
+	if (!a || !is_node(a->node))
 		return drop(DROP_UNKNOWN_NODE);
+	if (in_clear(a))
+		return drop(DROP_CLEAR);
 	if (!has_cluster_addr_at(skb, offsetof(struct iphdr, saddr), offsetof(struct ipv6hdr, saddr)) &&
 	    !has_cluster_addr_at(skb, offsetof(struct iphdr, daddr), offsetof(struct ipv6hdr, daddr)))
 		return drop(DROP_UNKNOWN_SRC);
 	bpf_skb_change_type(skb, PACKET_HOST);
-	return trace_pass(skb, TC_ACT_OK);
+	if (!a->secret)
+		return trace_pass(skb, TC_ACT_OK);
+
+	/* The rules and routes know only the VXLAN device, where from_vxlan passes packets with this mark. */
+	(void)trace_pass(skb, TC_ACT_OK);
+	skb->mark = ABI_MARK_ENCRYPT;
+	return bpf_redirect(config.vxlan_ifindex, BPF_F_INGRESS);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Hook: ingress of the collect-metadata VXLAN device: packets from other nodes that from_uplink did not decapsulate,
- *       and large datagrams of the host to a task here, see to_task_whole().
+ *       large datagrams of the host to a task here (to_task_whole()), and decrypted ones of mesh.egress.
  */
 #pragma once
 
@@ -17,7 +17,7 @@ static __always_inline int from_vxlan_path(struct __sk_buff *skb)
 	if (task) {
 		skb->mark = 0;
 		bpf_skb_change_type(skb, PACKET_HOST);
-		return bpf_redirect_peer(task, 0);
+		return task == ABI_MARK_ENCRYPT ? TC_ACT_OK : bpf_redirect_peer(task, 0);
 	}
 	if (is_probe(skb)) /* from to_prober() */
 		return TC_ACT_SHOT;

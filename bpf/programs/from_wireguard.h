@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Hook: ingress of the WireGuard device: packets of encrypted networks from other nodes. They have no Ethernet header.
- *       The device lets each node speak for its own address alone, so the source is proven. Only encapsulate() sends
- *       there, and the device merges no packets: what decapsulate() does not take is nothing of ours.
+ * Hook: ingress of the WireGuard device: encrypted packets of other nodes. They have no Ethernet header.
+ *       The device lets each node speak for its own address alone, so the source is proven. to_wireguard guards the
+ *       other end, and the device merges no packets: what decapsulate() does not take is nothing of ours.
  */
 #pragma once
 

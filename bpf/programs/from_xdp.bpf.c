@@ -61,7 +61,7 @@ static __noinline int on_tunnelled(ctx_t *ctx)
 	__be32 node = outer->saddr;
 	if (eth->h_proto == bpf_htons(ETH_P_IPV6))
 		return TUNNELLED_IPV6;
-	if (!is_answer(rt, eth, ip) || !is_node(node) || !is_for_us(ctx, rt, data) ||
+	if (!is_answer(rt, eth, ip) || !is_node_in_clear(node) || !is_for_us(ctx, rt, data) ||
 	    !route_to_client(ctx, rt, ip, &out))
 		return CTX_PASS;
 	bool udp = ip->protocol == IPPROTO_UDP;

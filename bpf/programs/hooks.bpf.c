@@ -5,5 +5,7 @@
 #include "bpf/programs/from_uplink.h"
 #include "bpf/programs/from_vxlan.h"
 #include "bpf/programs/from_wireguard.h"
+#include "bpf/programs/to_vxlan.h"
+#include "bpf/programs/to_wireguard.h"
 
 char LICENSE[] SEC("license") = "GPL";

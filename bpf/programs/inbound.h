@@ -59,13 +59,13 @@ static __always_inline int inbound_path(struct __sk_buff *skb)
 		return trace_pass(skb, from_client(skb));
 	struct arrival a = { .node = skb->cb[CB_NODE], .vni = skb->cb[CB_VNI], .secret = skb->cb[CB_SECRET] };
 
-	trace_arrival(skb, a.node, a.vni);
+	trace_arrival(skb, a.node, a.secret ? a.vni | ABI_BY_WIREGUARD : a.vni);
 	if (is_traced() && skb->cb[CB_SHORTCUT])
 		trace_note(EVENT_SHORTCUT_IN);
 	if (a.secret && (a.vni & ~ABI_VNI_ENCRYPTED) == ingress_vni())
 		a.vni = ingress_vni();
-	return a.vni == ABI_EGRESS_VNI && skb->cb[CB_ENTRY] == ENTRY_VXLAN ? egress_arrived(skb, a.node)
-	                                                                   : arrived(skb, &a);
+	return a.vni == ABI_EGRESS_VNI && skb->cb[CB_ENTRY] != ENTRY_UPLINK ? egress_arrived(skb, &a)
+	                                                                    : arrived(skb, &a);
 }
 
 SEC("tc")

@@ -94,8 +94,8 @@ int xdp_answer6(ctx_t *ctx)
 		return CTX_PASS;
 	__be32 node = outer->saddr;
 	bool udp = ip->nexthdr == IPPROTO_UDP;
-	if (!is_answer(eth, ip) || !is_node(node) || !is_for_us(ctx, rt, data) || !route_to6(ctx, rt, ip, &out) ||
-	    bpf_xdp_adjust_head(ctx, OUTER_LEN))
+	if (!is_answer(eth, ip) || !is_node_in_clear(node) || !is_for_us(ctx, rt, data) ||
+	    !route_to6(ctx, rt, ip, &out) || bpf_xdp_adjust_head(ctx, OUTER_LEN))
 		return CTX_PASS;
 	if (udp)
 		note_listener(ctx);

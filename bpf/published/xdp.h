@@ -105,8 +105,8 @@ static __noinline bool learn_route(ctx_t *ctx, struct abi_xdp_route *r, __be32 n
 	struct out_link out;
 
 	r->node = 0;
-	if (!n || !n->ifindex || !route_to(ctx, rt, config.source.w[3], n->next_hop, 1, &out) ||
-	    out.ifindex != n->ifindex)
+	if (!n || !n->ifindex || (n->flags & NODE_SEND_ENCRYPTED) ||
+	    !route_to(ctx, rt, config.source.w[3], n->next_hop, 1, &out) || out.ifindex != n->ifindex)
 		return false;
 	r->in = device_of(ctx);
 	r->generation = generation;

@@ -104,7 +104,7 @@ GLOBAL_SUBPROG int on_arrival(struct __sk_buff *skb, const struct arrival *a)
 	if (!is_node(a->node))
 		return drop(DROP_UNKNOWN_NODE);
 	if (a->vni == ABI_PROBE_VNI)
-		return probe(skb, a->node);
+		return probe(skb, a);
 	if (parse4(skb, &p))
 		return drop(DROP_MALFORMED);
 	p.in = tunnel_device(skb, a);

@@ -35,7 +35,7 @@ static __always_inline bool fits(struct __sk_buff *skb, const struct abi_node *r
 
 /*
  * The kernel adds no headers to merged SCTP packets. This makes one packet with all their chunks, of 16 kB at most; Linux
- * merges four packets (net.sctp.max_burst). Tasks of encrypted networks merge none (dataplane/wire/wire.h), because a
+ * merges four packets (net.sctp.max_burst). Tasks whose packets are encrypted merge none (dataplane/wire/wire.h), because a
  * client's link would not take the result. 0 or an error.
  */
 static __always_inline long join_sctp(struct __sk_buff *skb)
@@ -46,7 +46,7 @@ static __always_inline long join_sctp(struct __sk_buff *skb)
 /*
  * Writes the outer headers and sends the packet to a node. Returns a verdict, -1 after an error, or FOR_DEVICE: the
  * packet is unchanged, and the VXLAN device has to send it. Not inlined: Linux 6.1 would run out of stack.
- * Of an encrypted network: into the WireGuard device, which knows the node by its address. Too large packets are
+ * If it goes encrypted: into the WireGuard device, which knows the node by its address. Too large packets are
  * fragmented after their encryption. Congestion marks stay inside: on the outside they would have to be merged into
  * headers that from_wireguard removes.
  */
@@ -56,7 +56,7 @@ GLOBAL_SUBPROG int encapsulate(struct __sk_buff *skb, __be32 node, __u32 vni)
 	struct bpf_redir_neigh nh = { .nh_family = AF_INET };
 	struct abi_runtime *rt = runtime_of();
 	struct abi_node *route = node_of(node);
-	bool secret = vni & ABI_VNI_ENCRYPTED;
+	bool secret = goes_encrypted(vni);
 	__u32 ifindex;
 
 	if (!route || (!secret && rt->via_device))
@@ -73,7 +73,10 @@ GLOBAL_SUBPROG int encapsulate(struct __sk_buff *skb, __be32 node, __u32 vni)
 		return FOR_DEVICE;
 	if (write_outer(skb, node, vni, next_id(events_of(), packets)))
 		return -1;
-	return secret ? bpf_redirect(ifindex, 0) : bpf_redirect_neigh(ifindex, &nh, sizeof(nh), 0);
+	if (!secret)
+		return bpf_redirect_neigh(ifindex, &nh, sizeof(nh), 0);
+	skb->mark = ABI_MARK_ENCRYPT;
+	return bpf_redirect(ifindex, 0);
 }
 
 /* Writes both ends of the tunnel to a node. Of several IPv6 addresses of a link, others know this node by one. */
@@ -102,7 +105,7 @@ GLOBAL_SUBPROG int dscp_of(struct __sk_buff *skb)
 }
 
 /*
- * Never a packet of an encrypted network: the device sends in clear. Over IPv6 the outer UDP header has a checksum, as
+ * Never a packet that goes encrypted: the device sends in clear. Over IPv6 the outer UDP header has a checksum, as
  * receivers ask for one.
  */
 GLOBAL_SUBPROG int to_device(struct __sk_buff *skb, __be32 node, __u32 vni, __u8 tos)
@@ -110,7 +113,7 @@ GLOBAL_SUBPROG int to_device(struct __sk_buff *skb, __be32 node, __u32 vni, __u8
 	struct bpf_tunnel_key key = { .tunnel_id = vni, .tunnel_tos = tos, .tunnel_ttl = 64 };
 	__u64 flags = config.zero_csum ? BPF_F_ZERO_CSUM_TX : 0;
 
-	if (vni & ABI_VNI_ENCRYPTED)
+	if (goes_encrypted(vni))
 		return -1;
 	if (!is_underlay6()) {
 		key.remote_ipv4 = bpf_ntohl(node);
@@ -127,14 +130,14 @@ GLOBAL_SUBPROG int to_device(struct __sk_buff *skb, __be32 node, __u32 vni, __u8
 
 static __always_inline int no_way(__u32 vni)
 {
-	return drop(vni & ABI_VNI_ENCRYPTED ? DROP_CLEAR : DROP_TUNNEL);
+	return drop(goes_encrypted(vni) ? DROP_CLEAR : DROP_TUNNEL);
 }
 
 /*
  * Sends a packet to a node by its shortcut, or through the tunnel. The functions are called one after the other: if
  * one called the next, their frames would not fit BPF's stack.
  */
-static __always_inline int to_node(struct __sk_buff *skb, __be32 node, __u32 vni)
+static __always_inline int send_to_node(struct __sk_buff *skb, __be32 node, __u32 vni)
 {
 	int rc;
 
@@ -145,6 +148,11 @@ static __always_inline int to_node(struct __sk_buff *skb, __be32 node, __u32 vni
 	if (rc == FOR_DEVICE)
 		rc = to_device(skb, node, vni, (__u8)dscp_of(skb));
 	return rc < 0 ? no_way(vni) : rc;
+}
+
+static __always_inline int to_node(struct __sk_buff *skb, __be32 node, __u32 vni)
+{
+	return send_to_node(skb, node, sends_encrypted(node) ? vni | ABI_BY_WIREGUARD : vni);
 }
 
 /* Who sent a packet that came out of the VXLAN device. */
@@ -226,6 +234,8 @@ static __always_inline bool may_open(const struct __sk_buff *skb, const struct e
 {
 	__u8 proto = ip->protocol;
 
+	if (vni == ABI_EGRESS_VNI && !secret) /* the stack expects these from the VXLAN device */
+		return false;
 	if (eth->h_proto == bpf_htons(ETH_P_IPV6))
 		proto = ((const struct ipv6hdr *)ip)->nexthdr;
 	else if (eth->h_proto != bpf_htons(ETH_P_IP))

@@ -63,7 +63,11 @@ GLOBAL_SUBPROG int answer_probe(struct __sk_buff *skb, __be32 node)
 	if (p.answer)
 		return to_prober(skb);
 	event_add(EVENT_PROBE);
-	p.answer = 1;
+	p.answer = ANSWER_RETURNED;
+	if (skb->cb[CB_SECRET])
+		p.answer |= ANSWER_CAME_ENCRYPTED;
+	if (sends_encrypted(node))
+		p.answer |= ANSWER_SENDS_ENCRYPTED;
 	if (p.kind == PROBE_OFFER)
 		p.kind = take_offer(skb, node);
 	if (bpf_skb_store_bytes(skb, ABI_PROBE_OFF, &p, sizeof(p), 0) ||
@@ -72,9 +76,10 @@ GLOBAL_SUBPROG int answer_probe(struct __sk_buff *skb, __be32 node)
 	return DIALLED;
 }
 
-static __always_inline int probe(struct __sk_buff *skb, __be32 node)
+/* The answer goes the way that the probe has come, so each way can be tested while the other is broken. */
+static __always_inline int probe(struct __sk_buff *skb, const struct arrival *a)
 {
-	int rc = answer_probe(skb, node);
+	int rc = answer_probe(skb, a->node);
 
-	return rc == DIALLED ? to_node(skb, node, ABI_PROBE_VNI) : rc;
+	return rc == DIALLED ? send_to_node(skb, a->node, ABI_PROBE_VNI | (a->secret ? ABI_BY_WIREGUARD : 0)) : rc;
 }

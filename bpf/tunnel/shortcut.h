@@ -216,7 +216,7 @@ GLOBAL_SUBPROG int to_shortcut(struct __sk_buff *skb, __be32 node, __u32 vni)
 		return FOR_TUNNEL;
 	const struct tcphdr *tcp = plain_tcp(skb);
 
-	if (!tcp || (vni & ABI_VNI_ENCRYPTED))
+	if (!tcp || goes_encrypted(vni))
 		return FOR_TUNNEL;
 	__u32 hash = ABI_BULK_HASH(node, tcp->source, tcp->dest), slot = ABI_BULK_SLOT(hash);
 	struct abi_bulk *b = bpf_map_lookup_elem(&bulk, &slot);

@@ -59,7 +59,38 @@ static __always_inline bool is_node(__be32 a)
 	return node_of(a) != 0;
 }
 
+/* Returns the enum abi_node_flags of another node. One that is not known yet may need all. */
+GLOBAL_SUBPROG int flags_of_node(__be32 a)
+{
+	const struct abi_node *n = node_of(a);
+
+	return n ? n->flags : NODE_SEND_ENCRYPTED | NODE_REFUSE_CLEAR;
+}
+
+static __always_inline bool sends_encrypted(__be32 node)
+{
+	return runtime_of()->encrypts && (flags_of_node(node) & NODE_SEND_ENCRYPTED);
+}
+
+static __always_inline bool refuses_clear(__be32 node)
+{
+	return runtime_of()->encrypts && (flags_of_node(node) & NODE_REFUSE_CLEAR);
+}
+
+/* The same as is_node() && !refuses_clear(), with one lookup. */
+static __always_inline bool is_node_in_clear(__be32 a)
+{
+	const struct abi_node *n = node_of(a);
+
+	return n && !(n->flags & NODE_REFUSE_CLEAR);
+}
+
 /* ---- out ---- */
+
+static __always_inline bool goes_encrypted(__u32 vni)
+{
+	return vni & (ABI_VNI_ENCRYPTED | ABI_BY_WIREGUARD);
+}
 
 /* What the outer headers take from the inner packet. */
 struct inner {
@@ -155,7 +186,7 @@ static __always_inline int write_outer(ctx_t *ctx, __be32 node, __u32 vni, __u16
 	__be32 source = config.source.w[3];
 
 	/* Inside the encryption no router translates the source. */
-	if (!IS_XDP && (vni & ABI_VNI_ENCRYPTED)) {
+	if (!IS_XDP && goes_encrypted(vni)) {
 		source = config.self.w[3];
 		tos = 0;
 	}
@@ -226,7 +257,7 @@ static __always_inline bool is_outer(const ctx_t *ctx, const struct iphdr *ip, c
 	if ((ip->frag_off & bpf_htons(0x3fff)) || (ip->tos & ECN_MASK) == ECN_CE || udp->check ||
 	    len + ETH_HLEN != len_of(ctx) || bpf_ntohs(udp->len) + sizeof(*ip) != len)
 		return false;
-	if (vx->flags != VXLAN_HAS_VNI || (vx->vni & bpf_htonl(0xff)) || vx->vni == bpf_htonl(ABI_EGRESS_VNI << 8))
+	if (vx->flags != VXLAN_HAS_VNI || (vx->vni & bpf_htonl(0xff)))
 		return false;
 	return fold16((__u64)w[0] + w[1] + w[2] + w[3] + w[4]) == 0xffff;
 }
@@ -238,10 +269,10 @@ struct arrival {
 	bool shortcut; /* it came by a TCP shortcut */
 };
 
-/* Is it a packet of an encrypted network that anybody on the way could have read or written? */
+/* Should the packet have come encrypted, for its network or for its node? */
 static __always_inline bool in_clear(const struct arrival *a)
 {
-	return (a->vni & ABI_VNI_ENCRYPTED) && !a->secret;
+	return !a->secret && ((a->vni & ABI_VNI_ENCRYPTED) || refuses_clear(a->node));
 }
 
 /* A cheap test for every incoming packet; is_outer() checks the rest. */

@@ -34,7 +34,8 @@
  *     the members of volumes' copies with their addresses; named groups of members, and skipped slots.
  * 24: the slots of anonymous volumes; the paths that are only watched; the owner's answers for mounts;
  *     the tasks that were single when their daemon stopped, and those that follow a writer; the steps of a stack's rollback;
- *     the gains of backups that were announced; the ports that a task's image exposes, and those that have had requests.
+ *     the gains of backups that were announced; the ports that a task's image exposes, and those that have had requests;
+ *     the encryption between pairs of nodes.
  */
 #include "control/migrate/conversions.h"
 #include "control/model/objects/cluster.h"

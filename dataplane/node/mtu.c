@@ -49,11 +49,20 @@ static bool carries_ipv6(const struct node *node, const struct dp_network *net)
 	       mtu_of_tunnel(node) >= WIRE_MTU_MIN6;
 }
 
+/* An interface of a running task would lose its IPv6 addresses below 1280 bytes. WireGuard's packets can be fragmented. */
+static uint32_t less_encryption(uint32_t mtu)
+{
+	uint32_t less = mtu - ABI_SECRET_OVERHEAD;
+	return mtu >= WIRE_MTU_MIN6 && less < WIRE_MTU_MIN6 ? WIRE_MTU_MIN6 : less;
+}
+
 uint32_t mtu_of_task(const struct node *node, const struct dp_task *t, const struct dp_network *net)
 {
 	uint32_t most = net && net->vni > VNI_MAX ? node->underlay_mtu : mtu_of_tunnel(node);
 	if (task_is_secret(node, t))
 		most -= ABI_SECRET_OVERHEAD;
+	else if (node->pairs.count)
+		most = less_encryption(most);
 	if (has_ipv6(net) && most < WIRE_MTU_MIN6 && carries_ipv6(node, net))
 		most = WIRE_MTU_MIN6;
 	return net && net->mtu && net->mtu < most ? net->mtu : most;

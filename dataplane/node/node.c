@@ -103,7 +103,7 @@ void node_wake(const struct node *node)
 /* ---- questions ------------------------------------------------------------------------------------ */
 
 /* A node without tasks of such a network still takes in clients of its services. */
-bool node_needs_encryption(const struct desired *s)
+bool node_has_encrypted_network(const struct desired *s)
 {
 	MAP_FOREACH(&s->networks, e)
 		if (dp_is_encrypted(((const struct dp_network *)e->value)->vni))
@@ -112,6 +112,11 @@ bool node_needs_encryption(const struct desired *s)
 		if (((const struct dp_service *)e->value)->encrypted)
 			return true;
 	return false;
+}
+
+bool node_needs_encryption(const struct node *node)
+{
+	return node->pairs.count || node_has_encrypted_network(&node->desired);
 }
 
 bool node_has_senders(const struct node *node)

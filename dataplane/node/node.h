@@ -70,6 +70,7 @@ struct node {
 	atomic_uint underlay_mtu;     /* tunnel: that of the narrowest route to a node */
 	int vxlan_ifindex;            /* tunnel */
 	bool encrypts;                /* wireguard: this node can */
+	struct map pairs;             /* pairs: node id -> enum pair_step, of those that are not PAIR_CLEAR */
 	struct map silent;            /* liveness: ids of nodes that do not answer probes */
 	struct map proxied;           /* proxied: virtual IP -> struct dp_proxied */
 	bool proxies6;                /* proxied: one of those has IPv6 */
@@ -109,7 +110,9 @@ static inline bool node_is_underlay6(const struct node *node)
 }
 
 /* Is there an encrypted network, or a service on one that clients reach by any node? */
-bool node_needs_encryption(const struct desired *s);
+bool node_has_encrypted_network(const struct desired *s);
+/* Does a network or a pair of nodes need WireGuard? */
+bool node_needs_encryption(const struct node *node);
 /* Does a task of the cluster reach the outside from one of the cluster's addresses? */
 bool node_has_senders(const struct node *node);
 /* Returns the interface of a task that has this host end, or NULL. */

@@ -45,7 +45,10 @@ static void want_addrs(const struct plan_in *in, struct plan_table *out)
 	}
 	MAP_FOREACH(&in->desired->nodes, e) {
 		const struct dp_node *n = e->value;
+		if (plan_is_cut_off(in->pairs, in->encrypts, &n->id))
+			continue;
 		struct item *it = item_new(ITEM_NODE);
+		it->step = plan_pair_step(in->pairs, &n->id);
 		if (underlay_parse(n->addr, &it->addr, &it->addr6) != 0) {
 			item_free(it);
 			continue;

@@ -36,9 +36,10 @@ struct item {
 			struct ip_addr addr; /* HOST_ADDR, NODE, VIP, FORMER */
 			/* VIP, FORMER: the same over IPv6, or none. NODE: its address, if addr is its name */
 			struct ip_addr addr6;
-			uint64_t service; /* VIP, FORMER */
-			unsigned prefix;  /* HOST_ADDR: as in struct own_range */
-			bool of_cluster;  /* HOST_ADDR: it moves between nodes */
+			uint64_t service;    /* VIP, FORMER */
+			unsigned prefix;     /* HOST_ADDR: as in struct own_range */
+			bool of_cluster;     /* HOST_ADDR: it moves between nodes */
+			enum pair_step step; /* NODE */
 			union {
 				struct ebpf_former former;
 				struct dp_proxied proxied; /* VIP */
@@ -115,6 +116,7 @@ struct plan_in {
 	bool leaderless;           /* no task is ejected */
 	const struct map *ended;   /* nullable; those that still deliver their last data, and get no new connections */
 	const struct map *silent;  /* ids of nodes that do not answer probes; nullable */
+	const struct map *pairs;   /* as in struct node; nullable */
 	const struct map *proxied; /* virtual IP -> struct dp_proxied; nullable */
 	struct ebpf_network local;
 	/* Who listens there on the host itself: a process, "" when that is unknown; NULL: nobody. */
@@ -130,6 +132,17 @@ bool plan_has_bound_port(const struct dp_service *s);
 static inline uint32_t plan_vni(const struct plan_in *in, const struct dp_network *n)
 {
 	return dp_is_encrypted(n->vni) && !in->encrypts ? 0 : n->vni;
+}
+/* pairs: as in struct node; nullable. */
+static inline enum pair_step plan_pair_step(const struct map *pairs, const node_id *other)
+{
+	const enum pair_step *step = pairs ? map_get(pairs, other->s) : NULL;
+	return step ? *step : PAIR_CLEAR;
+}
+/* A node that can encrypt no longer, as after a change of its driver, leaves out the nodes that need it. */
+static inline bool plan_is_cut_off(const struct map *pairs, bool encrypts, const node_id *other)
+{
+	return !encrypts && plan_pair_step(pairs, other) >= PAIR_SENDING;
 }
 struct plan {
 	struct plan_table want;

@@ -83,6 +83,26 @@ void probe_put_offer(struct buf *out, const struct ip_addr *self, const struct a
 	memcpy(out->data + out->len - sizeof(*offer), offer, sizeof(*offer));
 }
 
+void probe_put_outer(struct buf *out, const struct ip_addr *self, const struct ip_addr *node, uint16_t port,
+                     const struct buf *payload)
+{
+	struct iphdr ip = { .version = 4,
+		            .ihl = 5,
+		            .tot_len = htons((uint16_t)(OUTER + payload->len)),
+		            .ttl = IPDEFTTL,
+		            .protocol = IPPROTO_UDP };
+	const struct udphdr udp = { .source = htons(port),
+		                    .dest = htons(port),
+		                    .len = htons((uint16_t)(sizeof(udp) + payload->len)) };
+
+	memcpy(&ip.saddr, self->b + 12, 4);
+	memcpy(&ip.daddr, node->b + 12, 4);
+	ip.check = htons((uint16_t)~checksum_fold(checksum_add(&ip, sizeof(ip))));
+	buf_put(out, &ip, sizeof(ip));
+	buf_put(out, &udp, sizeof(udp));
+	buf_put(out, payload->data, payload->len);
+}
+
 struct abi_stream probe_stream(const struct ip_addr *self)
 {
 	return (struct abi_stream){ .vni = ABI_PROBE_VNI,
@@ -145,6 +165,7 @@ bool probe_parse_arrival(const uint8_t *frame, size_t len, const struct ip_addr 
 		return false;
 	out->token = probe.token;
 	out->kind = probe.kind;
+	out->answer = probe.answer;
 	out->len = 0;
 	if (probe.size)
 		return true;

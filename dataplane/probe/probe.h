@@ -3,6 +3,8 @@
  * Role:   sends probes (bpf/abi.h, struct abi_probe) to the tunnel port of other nodes, and reads what their kernels return.
  * Owner:  a struct prober is two sockets: one of UDP that sends, and a packet socket that reads answers at the VXLAN
  *         device, in front of both drivers and of the machine's firewall.
+ * Way:    each packet is first offered to the WireGuard device, whose program takes it if the pair of nodes is encrypted. So
+ *         a prober needs no daemon to know the way.
  * Thread: one at a time. Only closing blocks, for some milliseconds.
  */
 #pragma once
@@ -27,13 +29,18 @@ bool probe_parse(const uint8_t *frame, size_t len, const struct ip_addr *self, u
 void probe_put_message(struct buf *out, const struct ip_addr *node, const void *p, size_t n);
 
 struct probe_arrival {
-	uint64_t token; /* of an answer */
-	uint32_t kind;  /* of an answer: enum abi_probe_kind */
-	size_t len;     /* of a message; 0: it is an answer */
+	uint64_t token;  /* of an answer */
+	uint32_t kind;   /* of an answer: enum abi_probe_kind */
+	uint32_t answer; /* of an answer: enum abi_probe_answer */
+	size_t len;      /* of a message; 0: it is an answer */
 	uint8_t message[PROBE_MESSAGE_MAX];
 };
 /* The same as probe_parse(), for answers and messages. Pure. */
 bool probe_parse_arrival(const uint8_t *frame, size_t len, const struct ip_addr *self, struct probe_arrival *out);
+
+/* Appends the IP packet that takes a UDP payload through WireGuard to a node's tunnel. The addresses are names. Pure. */
+void probe_put_outer(struct buf *out, const struct ip_addr *self, const struct ip_addr *node, uint16_t port,
+                     const struct buf *payload);
 
 struct prober_config {
 	struct ip_addr source; /* the address of this machine from which tunnels leave */
@@ -60,6 +67,8 @@ void prober_close(struct prober *p); /* NULL is fine */
 int prober_fd(const struct prober *p);
 /* 0 or -errno. The packet is never fragmented here: -EMSGSIZE. */
 [[nodiscard]] int prober_send(struct prober *p, const struct ip_addr *node, unsigned size, uint64_t token);
+/* Sends a small probe in clear or encrypted, whatever the pair does. 0 or -errno. */
+[[nodiscard]] int prober_test_way(struct prober *p, const struct ip_addr *node, bool encrypted, uint64_t token);
 /* The token of the next answer. False: there is none. */
 bool prober_read(struct prober *p, uint64_t *token);
 /* Nothing proves the sender of a message. 0 or -errno. */

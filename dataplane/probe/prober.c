@@ -4,6 +4,8 @@
 #include <linux/filter.h>
 #include <linux/if_ether.h>
 #include <linux/if_packet.h>
+#include <net/if.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include "base/net/underlay.h"
@@ -18,7 +20,8 @@
 struct prober {
 	struct prober_config c;
 	int out, in;
-	struct buf packet;
+	struct ifreq wireguard; /* has the name of the device */
+	struct buf packet, outer;
 };
 
 union place {
@@ -76,7 +79,16 @@ static int open_in(struct prober *p)
 	    set_int(fd, SOL_PACKET, PACKET_IGNORE_OUTGOING, 1))
 		return -errno;
 	(void)set_int(fd, SOL_SOCKET, SO_RCVBUFFORCE, RECEIVE_BYTES); /* refused in a user namespace */
+	(void)set_int(fd, SOL_SOCKET, SO_SNDBUFFORCE, SEND_BYTES);    /* the same */
 	return bind(fd, (const struct sockaddr *)&device, sizeof(device)) ? -errno : 0;
+}
+
+/* The devices are <mark>vx and <mark>wg (dataplane/wire/wire.h). */
+static void name_wireguard(struct prober *p)
+{
+	char *name = p->wireguard.ifr_name;
+	if (if_indextoname((unsigned)p->c.vxlan_ifindex, name) && strlen(name) > 2)
+		memcpy(name + strlen(name) - 2, "wg", 2);
 }
 
 int prober_open(const struct prober_config *c, struct prober **out, struct mesh_err *err)
@@ -89,6 +101,7 @@ int prober_open(const struct prober_config *c, struct prober **out, struct mesh_
 		prober_close(p);
 		return mesh_fail(err, rc, "sockets for probes");
 	}
+	name_wireguard(p);
 	*out = p;
 	return 0;
 }
@@ -102,6 +115,7 @@ void prober_close(struct prober *p)
 	if (p->in >= 0)
 		close(p->in);
 	buf_fini(&p->packet);
+	buf_fini(&p->outer);
 	free(p);
 }
 
@@ -110,17 +124,50 @@ int prober_fd(const struct prober *p)
 	return p->in;
 }
 
-static int send_packet(struct prober *p, const struct ip_addr *node)
+static int send_clear(struct prober *p, const struct ip_addr *node)
 {
 	union place to = place_of(node, p->c.port);
 	return sendto(p->out, p->packet.data, p->packet.len, 0, &to.any, sizeof(to)) < 0 ? -errno : 0;
 }
 
-int prober_send(struct prober *p, const struct ip_addr *node, unsigned size, uint64_t token)
+/* Returns -ENOBUFS if the device's program refuses the packet. */
+static int send_encrypted(struct prober *p, const struct ip_addr *node, uint32_t mark)
+{
+	const struct ip_addr name = underlay_name(node);
+	if (ioctl(p->out, SIOCGIFINDEX, &p->wireguard))
+		return -errno;
+
+	const struct sockaddr_ll device = { .sll_family = AF_PACKET,
+		                            .sll_protocol = htons(ETH_P_IP),
+		                            .sll_ifindex = p->wireguard.ifr_ifindex };
+	buf_clear(&p->outer);
+	probe_put_outer(&p->outer, &p->c.self, &name, p->c.port, &p->packet);
+	if (set_int(p->in, SOL_SOCKET, SO_MARK, (int)mark))
+		return -errno;
+	return sendto(p->in, p->outer.data, p->outer.len, 0, (const struct sockaddr *)&device, sizeof(device)) < 0
+	               ? -errno
+	               : 0;
+}
+
+static void put_probe(struct prober *p, unsigned size, uint64_t token)
 {
 	buf_clear(&p->packet);
 	probe_put(&p->packet, &p->c.self, size, token);
-	return send_packet(p, node);
+}
+
+int prober_send(struct prober *p, const struct ip_addr *node, unsigned size, uint64_t token)
+{
+	put_probe(p, size > PROBE_SIZE_MIN + ABI_SECRET_OVERHEAD ? size - ABI_SECRET_OVERHEAD : PROBE_SIZE_MIN, token);
+	if (!send_encrypted(p, node, ABI_MARK_IF_ENCRYPTED))
+		return 0;
+	put_probe(p, size, token);
+	return send_clear(p, node);
+}
+
+int prober_test_way(struct prober *p, const struct ip_addr *node, bool encrypted, uint64_t token)
+{
+	put_probe(p, PROBE_SIZE_MIN, token);
+	return encrypted ? send_encrypted(p, node, ABI_MARK_ENCRYPT) : send_clear(p, node);
 }
 
 int prober_send_message(struct prober *p, const struct ip_addr *node, const void *message, size_t n)
@@ -128,7 +175,7 @@ int prober_send_message(struct prober *p, const struct ip_addr *node, const void
 	struct ip_addr name = underlay_name(node);
 	buf_clear(&p->packet);
 	probe_put_message(&p->packet, &name, message, n);
-	return send_packet(p, node);
+	return send_encrypted(p, node, ABI_MARK_IF_ENCRYPTED) ? send_clear(p, node) : 0;
 }
 
 static int send_to_receiver(struct prober *p, int fd, const struct abi_offer *offer)

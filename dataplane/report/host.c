@@ -13,6 +13,7 @@ void dp_host_fini(struct dp_host *h)
 	strs_clear(&h->links);
 	strs_clear(&h->lan_drivers);
 	statuses_clear(&h->addresses);
+	sch_clear(&dp_pairs_schema, &h->pairs);
 }
 
 void dp_host_free(struct dp_host *h)
@@ -42,6 +43,8 @@ static bool strs_equal(const struct str_list *a, const struct str_list *b)
 
 bool host_equal(const struct dp_host *a, const struct dp_host *b)
 {
+	if (!sch_equal(&dp_pairs_schema, &a->pairs, &b->pairs))
+		return false;
 	if (!strs_equal(&a->links, &b->links) || !statuses_equal(&a->addresses, &b->addresses) ||
 	    !streq(a->bulk_tcp, b->bulk_tcp) || !streq(a->fast_path, b->fast_path) || a->paths.len != b->paths.len ||
 	    (a->paths.len && memcmp(a->paths.data, b->paths.data, a->paths.len * sizeof(*a->paths.data)) != 0))
@@ -62,6 +65,7 @@ struct dp_host *host_dup(const struct dp_host *h)
 {
 	struct dp_host *out = XNEW(struct dp_host);
 	out->keys = h->keys;
+	sch_copy(&dp_pairs_schema, &out->pairs, &h->pairs);
 	strs_add_all(&out->links, &h->links);
 	strs_add_all(&out->lan_drivers, &h->lan_drivers);
 	statuses_copy(&out->addresses, &h->addresses);

@@ -222,7 +222,7 @@ static bool same_labels(const struct str_map *a, const struct str_map *b)
 	return a->n == b->n;
 }
 
-/* Only devices that encrypt depend on a node's keys. */
+/* Only the parts that encrypt depend on the other fields. */
 static bool only_keys_differ(const struct dp_node *a, const struct dp_node *b)
 {
 	return a && b && streq(a->addr, b->addr) && streq(a->hostname, b->hostname) &&

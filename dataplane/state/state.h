@@ -13,6 +13,7 @@
 #include "base/core/id.h"
 #include "base/net/ip_addr.h"
 #include "base/core/schema.h"
+#include "dataplane/state/pairs.h"
 #include "dataplane/state/port_fault.h"
 
 enum dp_backend_state : int {
@@ -45,7 +46,11 @@ struct dp_node {
 	struct bytes secret;    /* of the hellos with this node; the receiving node derives it from hello_key */
 	bool missed;            /* the leader does not hear it, and wants to know whether it answers probes */
 	bool answers; /* its tunnel's port is known to be open, so it is silent also if it has never answered here */
-	struct str_map labels; /* only those that a dp_service.near names, by that name */
+	struct str_map labels;   /* only those that a dp_service.near names, by that name */
+	uint32_t prefix;         /* as in struct pair_end */
+	enum dp_encrypt encrypt; /* the cluster's setting */
+	uint32_t encrypt_turn;   /* It begins with 1, and grows with each change of the setting. */
+	uint32_t joined_turn;    /* encrypt_turn when the node has joined; 0: the cluster had no such setting */
 };
 
 /* The part of VNIs that networks have whose packets are encrypted between nodes. */

@@ -204,6 +204,7 @@ static void make_plan(struct node *node, struct plan *plan, struct plan_ops *ops
 		              .down = &node->down,
 		              .ended = &node->ended,
 		              .silent = &node->silent,
+		              .pairs = &node->pairs,
 		              .proxied = &node->proxied,
 		              .leaderless = node->leaderless,
 		              .local = node->local,

@@ -406,6 +406,8 @@ int wire_set_mtu(struct wire *w, int ns, const struct wire_iface *i, struct mesh
 	rc = kern_link_get(in.k, i->name, &l);
 	if (!rc)
 		rc = kern_link_up(in.k, l.ifindex, i->mtu);
+	if (!rc && i->single_sctp)
+		rc = link_stop_offload((unsigned)l.ifindex, "tx-sctp-segmentation");
 	leave_task(&in);
 	if (!rc)
 		rc = kern_link_up(w->k, i->ifindex, i->mtu);

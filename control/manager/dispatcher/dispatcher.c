@@ -7,6 +7,7 @@
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
+#include "control/model/network/encryption.h"
 #include "control/model/objects/member.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
@@ -285,6 +286,10 @@ static void on_store(void *arg, const struct store_event *ev)
 	switch (ev->object) {
 	case STORE_NODE:
 		node_event(d, ev->old, ev->new);
+		break;
+	case STORE_CLUSTER:
+		if (md_encrypt_turn(ev->old) != md_encrypt_turn(ev->new))
+			disp_mark_stored(d, 'N', STORE_NODE, NULL);
 		break;
 	case STORE_TASK:
 		if (d->knows || ev->nth <= d->learnt)

@@ -9,6 +9,7 @@
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/stateful.h"
+#include "control/model/network/encryption.h"
 #include "control/model/network/lan.h"
 #include "control/model/labels/pod.h"
 #include "control/model/labels/publish.h"
@@ -89,6 +90,10 @@ static bool fill_node(const struct store *s, const struct world_ref *ref, void *
 	bytes_set(&o->hello_key, n->description.hello_key.p, n->description.hello_key.n);
 	o->turn = n->description.key_turn;
 	o->step = n->description.key_step;
+	o->prefix = md_pair_end(n).prefix;
+	o->encrypt = md_encrypt_setting(store_cluster(s));
+	o->encrypt_turn = md_encrypt_turn(store_cluster(s));
+	o->joined_turn = n->joined_turn;
 	FEATURE_CALL(extend_node, s, n, o);
 	return true;
 }

@@ -11,6 +11,7 @@
 #include "control/manager/store/restoring.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
+#include "control/model/network/encryption.h"
 
 struct joining {
 	struct manager *mgr;
@@ -171,6 +172,7 @@ static void ca_decide(void *arg, const struct ca_join_request *r, struct ca_join
 	struct md_node *n = store_tx_create(tx, STORE_NODE, j->node.s);
 	n->spec.role = manager ? MD_ROLE_MANAGER : MD_ROLE_WORKER;
 	str_set(&n->status.addr, j->addr);
+	n->joined_turn = md_encrypt_turn(store_cluster(mgr->store));
 	if (restoring_is_unfinished(mgr->store))
 		restoring_pause(n);
 	manager_commit(mgr, tx, on_known, j);

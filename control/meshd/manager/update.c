@@ -5,6 +5,7 @@
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/roots.h"
 #include "control/meshd/manager/update.h"
+#include "control/model/network/encryption.h"
 #include "control/net/seal.h"
 
 void update_token(const struct bytes *root, char **token)
@@ -62,6 +63,7 @@ int manager_update_cluster(struct manager *mgr, const struct api_swarm_update *r
 		return rc;
 	}
 	sch_replace(&md_cluster_spec_schema, &c->spec, &r->spec);
+	c->encrypt_changes += md_encrypt_setting(c) != md_encrypt_setting(now);
 	md_cluster_spec_defaults(&c->spec);
 	/* Not stored: a client that reads the spec and sends it back would rotate again. */
 	str_set(&c->spec.ca.signing_ca_cert, NULL);

@@ -810,6 +810,7 @@ void network_describe(struct network *n, struct md_node_description *d)
 	str_set(&d->fast_path, n->host->fast_path);
 	str_set(&d->bulk_tcp, n->host->bulk_tcp);
 	str_set(&d->clear_why, n->host->clear_why);
+	sch_replace(&dp_pairs_schema, &d->pairs, &n->host->pairs);
 	strs_add_all(&d->host_addrs, &n->host->addrs);
 	strs_add_all(&d->underlay, &n->host->subnets);
 	VEC_EACH(&n->host->ports, const struct dp_host_port, p) {

@@ -41,7 +41,7 @@ static SCHEMA(SF_PTR(1, "LogDriver", log_driver, md_driver, 0));
 #undef T
 
 #define T md_encryption_config
-static SCHEMA(SF(1, BOOL, "AutoLockManagers", autolock, SCH_ALWAYS), SF(2, BOOL, "Networks", networks, 0));
+static SCHEMA(SF(1, BOOL, "AutoLockManagers", autolock, SCH_ALWAYS), SF(2, BOOL, "Networks", networks, 0), SF_ENUM(3, "Mode", mode, &dp_encrypt_names, SCH_SINCE(24)));
 #undef T
 
 #define T md_cluster_spec
@@ -92,7 +92,8 @@ SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF_LIST(16, "people", users, md_user, SCH_INTERNAL),
        SF(17, I64, "volumes_since", volumes_since, SCH_INTERNAL),
        SF_PTR(18, "acme", acme, md_acme_settings, SCH_INTERNAL),
-       SF_PTR(19, "door", door, md_door_setup, SCH_INTERNAL));
+       SF_PTR(19, "door", door, md_door_setup, SCH_INTERNAL),
+ SF(20, U32, "encrypt_changes", encrypt_changes, SCH_INTERNAL | SCH_SINCE(24)));
 #undef T
 
 struct md_user *md_cluster_user(const struct md_cluster *c, const char *name)

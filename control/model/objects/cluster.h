@@ -3,6 +3,7 @@
 #pragma once
 
 #include "control/model/objects/common.h"
+#include "dataplane/state/pairs.h"
 
 struct md_orchestration {
 	struct opt_i64 task_history;
@@ -31,7 +32,8 @@ struct md_task_defaults {
 };
 struct md_encryption_config {
 	bool autolock;
-	bool networks; /* new ones are encrypted, whether asked for or not */
+	bool networks;        /* new ones are encrypted, whether asked for or not */
+	enum dp_encrypt mode; /* for pairs of nodes; see md_encrypt_setting() */
 };
 struct md_cluster_spec {
 	char *name;
@@ -79,6 +81,7 @@ struct md_cluster {
 	int64_t volumes_since;         /* the upgrade or restore before which nodes may have unknown volumes; 0: none */
 	struct md_acme_settings *acme; /* certificate.h; NULL: the defaults */
 	struct md_door_setup *door;    /* routes/setup.h; NULL: the defaults */
+	uint32_t encrypt_changes;      /* how often spec.encryption.mode has changed */
 };
 
 extern const struct schema md_cluster_spec_schema, md_join_tokens_schema, md_user_schema, md_cluster_schema;

@@ -79,7 +79,8 @@ SCHEMA(SF(1, STR, "Hostname", hostname, 0),
        SF(35, BOOL, "RebootRequired", reboot_required, 0),
        SF(70, STRS, "ReplacedLibraries", replaced, 0),
        SF(71, TIME, "replaced_at", replaced_at, SCH_INTERNAL),
-       SF(72, BOOL, "no_unit", no_unit, SCH_INTERNAL));
+       SF(72, BOOL, "no_unit", no_unit, SCH_INTERNAL),
+ SF_OBJ(73, "pairs", pairs, dp_pairs, SCH_INTERNAL));
 #undef T
 
 #define T md_node_spec
@@ -150,7 +151,9 @@ SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF_OBJ(13, "fence", fence, md_fence, SCH_INTERNAL),
        SF_LIST(50, "folders", folders, md_folder, SCH_INTERNAL),
        SF_PTR(14, "Reboot", reboot, md_reboot, 0),
-       SF(15, BOOL, "unheard", unheard, SCH_INTERNAL));
+       SF(15, BOOL, "unheard", unheard, SCH_INTERNAL),
+ SF(16, U32, "joined_turn", joined_turn, SCH_INTERNAL | SCH_SINCE(24)),
+ SF(17, BOOL, "joining", joining, SCH_INTERNAL | SCH_SINCE(24)));
 #undef T
 
 const struct md_host_port *md_host_port_find(const struct md_node_description *d, uint32_t port)

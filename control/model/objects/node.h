@@ -4,6 +4,7 @@
 
 #include "control/model/objects/common.h"
 #include "control/model/objects/endpoint.h"
+#include "dataplane/state/pairs.h"
 
 enum md_node_role : int { MD_ROLE_WORKER, MD_ROLE_MANAGER, MD_ROLE_MAX };
 enum md_availability : int { MD_AVAIL_ACTIVE, MD_AVAIL_PAUSE, MD_AVAIL_DRAIN, MD_AVAIL_MAX };
@@ -77,6 +78,7 @@ struct md_node_description {
 	bool no_unit;             /* Its meshd is no unit of systemd. */
 	struct str_list replaced; /* Its programs still use these replaced libraries: "libssl.so.3 in haproxy". */
 	int64_t replaced_at;      /* The first of them was replaced at this time. */
+	struct dp_pairs pairs;    /* internal: how far it is with the encryption to the other nodes */
 };
 struct md_node_spec {
 	char *name;
@@ -127,6 +129,8 @@ struct md_node {
 	SCH_LIST(struct md_folder) folders;
 	struct md_reboot *reboot; /* nodes/reboot.h; NULL: none was asked for */
 	bool unheard;             /* internal: no leader has heard it since a manager has booted */
+	uint32_t joined_turn; /* internal: md_encrypt_turn() when it has joined; 0: the cluster had no such setting */
+	bool joining;         /* internal: its join waits until the encryption to the other nodes works */
 };
 
 extern const struct sch_enum md_node_role_names, md_availability_names, md_node_state_names, md_reachability_names,

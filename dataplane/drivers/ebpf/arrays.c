@@ -2,6 +2,7 @@
 /* Copies of tables, in arrays that the programs read for every packet instead of a lookup: docs/internals/bpf-tables.md. */
 #include <netinet/in.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <bpf/bpf.h>
 
@@ -309,6 +310,7 @@ static void write_near(struct abi_node *at, const struct abi_node *v)
 	at->ifindex = v->ifindex;
 	at->next_hop = v->next_hop;
 	at->mtu = v->mtu;
+	at->flags = v->flags;
 	__atomic_store_n(&at->addr, v->addr, __ATOMIC_SEQ_CST);
 }
 
@@ -325,8 +327,16 @@ static void know_node(struct ebpf *e, __be32 addr, const struct abi_node *v)
 
 int ebpf_set_node(struct ebpf *e, const struct ip_addr *addr, const struct ebpf_route *route, struct mesh_err *err)
 {
-	struct abi_node n = { .ifindex = route->ifindex, .mtu = route->mtu, .addr = ebpf_addr(addr).w[3] };
+	struct abi_node n = { .ifindex = route->ifindex,
+		              .mtu = (uint16_t)MIN(route->mtu, UINT16_MAX),
+		              .addr = ebpf_addr(addr).w[3] };
 
+	if (route->send_encrypted)
+		n.flags |= NODE_SEND_ENCRYPTED;
+	if (route->refuse_clear)
+		n.flags |= NODE_REFUSE_CLEAR;
+	if (n.flags)
+		__atomic_store_n(&e->runtime->encrypts, 1, __ATOMIC_SEQ_CST);
 	memcpy(&n.next_hop, route->next_hop.b + 12, sizeof(n.next_hop));
 	int rc = table_set(&e->nodes, addr->b, &n, e->pass, "nodes", err);
 	if (!rc)
@@ -349,6 +359,19 @@ void ebpf_del_node(struct ebpf *e, const struct ip_addr *addr)
 	}
 	table_del(&e->nodes, addr->b);
 	know_node(e, ebpf_addr(addr).w[3], NULL);
+}
+
+void ebpf_check_encryption(struct ebpf *e)
+{
+	if (!e->runtime->encrypts)
+		return;
+	HSET_FOREACH(&e->nodes.entries, struct table_entry, en) {
+		struct abi_node n;
+		memcpy(&n, en->value, sizeof(n));
+		if (n.flags)
+			return;
+	}
+	e->runtime->encrypts = 0;
 }
 
 static void on_node_gone(void *arg, const void *key, const void *)

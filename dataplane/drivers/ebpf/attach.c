@@ -20,7 +20,13 @@
 #include "dataplane/drivers/ebpf/chain.h"
 #include "dataplane/drivers/ebpf/internal.h"
 
-static const char *const prog_names[PROG_MAX] = { "uplink", "lo", "vxlan", "task", "wireguard", "xdp" };
+static const char *const prog_names[PROG_MAX] = { "uplink",    "lo",  "vxlan",    "task",
+	                                          "wireguard", "xdp", "to_vxlan", "to_wireguard" };
+
+static bool is_egress(enum ebpf_prog p)
+{
+	return p == PROG_LO || p == PROG_TO_VXLAN || p == PROG_TO_WIREGUARD;
+}
 
 static char *link_path(const struct ebpf *e, enum ebpf_prog p, unsigned ifindex)
 {
@@ -43,7 +49,7 @@ static int create_link(const struct ebpf *e, enum ebpf_prog p, unsigned ifindex)
 
 	if (p == PROG_XDP)
 		return bpf_link_create(e->prog_fd[p], (int)ifindex, BPF_XDP, &native);
-	return bpf_link_create(e->prog_fd[p], (int)ifindex, p == PROG_LO ? TCX_EGRESS : TCX_INGRESS, &first);
+	return bpf_link_create(e->prog_fd[p], (int)ifindex, is_egress(p) ? TCX_EGRESS : TCX_INGRESS, &first);
 }
 
 static int attach_link(struct ebpf *e, enum ebpf_prog p, unsigned ifindex)
@@ -66,7 +72,7 @@ static int attach_link(struct ebpf *e, enum ebpf_prog p, unsigned ifindex)
 /* libbpf refuses options whose padding is not zero. LIBBPF_OPTS clears it; an initialiser or a copy need not. */
 #define TC_HOOK(name, p, device)                                                                                       \
 	LIBBPF_OPTS(bpf_tc_hook, name, .ifindex = (int)(device),                                                       \
-	            .attach_point = (p) == PROG_LO ? BPF_TC_EGRESS : BPF_TC_INGRESS)
+	            .attach_point = is_egress(p) ? BPF_TC_EGRESS : BPF_TC_INGRESS)
 
 /* Only on an uplink can our filter have moved, see move_filter(). */
 static uint32_t filter_priority(enum ebpf_prog p, unsigned ifindex)
@@ -131,11 +137,12 @@ static struct attachment *attachment_of(struct ebpf *e, enum ebpf_prog p, unsign
 
 /*
  * A tcx link waits for an RCU grace period when it is made and when it goes: 15 ms each, against 1.5 ms for a filter.
- * Task interfaces come and go by the dozen and live on devices of ours, so they take the filter.
+ * Task interfaces come and go by the dozen and live on devices of ours, so they take the filter. So do the programs at
+ * the egress of our tunnel devices, for the sake of a quick start.
  */
 static bool by_link(const struct ebpf *e, enum ebpf_prog p)
 {
-	return p == PROG_XDP || (e->use_tcx && p != PROG_TASK);
+	return p == PROG_XDP || (e->use_tcx && p != PROG_TASK && p != PROG_TO_VXLAN && p != PROG_TO_WIREGUARD);
 }
 
 bool ebpf_has_tcx(const struct ebpf *e)

@@ -200,6 +200,8 @@ static int set_node(struct node *node, const struct item *i, struct mesh_err *er
 		struct fib_route w = fib_route_to(state_of(node)->fib, &i->addr, &node->underlay);
 		route = (struct ebpf_route){ .ifindex = (unsigned)w.ifindex, .next_hop = w.next_hop, .mtu = w.mtu };
 	}
+	route.send_encrypted = i->step >= PAIR_SENDING;
+	route.refuse_clear = i->step == PAIR_ENCRYPTED;
 	return ebpf_set_node(node->ebpf, &i->addr, &route, err);
 }
 
@@ -249,6 +251,8 @@ static void poll_kernel(struct node *node)
 	check_flows(node);
 	check_unread(node);
 	check_ipsec(node);
+	if (node->swept)
+		ebpf_check_encryption(node->ebpf);
 	xdp_uplinks_check(&state_of(node)->xdp_uplinks, node->ebpf, false);
 	stale_confirm(&state_of(node)->stale, node->uplinks.data, node->uplinks.len);
 }

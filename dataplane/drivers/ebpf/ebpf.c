@@ -160,8 +160,14 @@ int ebpf_attach(struct ebpf *e, enum ebpf_hook hook, unsigned ifindex, struct me
 		[EBPF_VXLAN] = PROG_VXLAN,
 		[EBPF_WIREGUARD] = PROG_WIREGUARD,
 	};
-	int rc = hook == EBPF_UPLINK ? bare_note(e, ifindex, err) : 0;
+	int rc = 0;
 
+	if (hook == EBPF_UPLINK)
+		rc = bare_note(e, ifindex, err);
+	else if (hook == EBPF_VXLAN)
+		rc = ebpf_attach_prog(e, PROG_TO_VXLAN, ifindex, err);
+	else if (hook == EBPF_WIREGUARD)
+		rc = ebpf_attach_prog(e, PROG_TO_WIREGUARD, ifindex, err);
 	return rc ? rc : ebpf_attach_prog(e, progs[hook], ifindex, err);
 }
 

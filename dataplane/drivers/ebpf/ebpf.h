@@ -101,7 +101,7 @@ void ebpf_set_bridges(struct ebpf *e, uint64_t bridges);
 /* Do published ports take IPv6 clients? */
 bool ebpf_has_clients6(const struct ebpf *e);
 
-/* The device that packets of encrypted networks leave by; 0: none, they are dropped. */
+/* The device that encrypted packets leave by; 0: none, they are dropped. */
 void ebpf_set_wireguard(struct ebpf *e, unsigned ifindex);
 
 /* One interface of a task: the host end of its veth pair. */
@@ -163,11 +163,14 @@ struct ebpf_route {
 	struct ip_addr next_hop;  /* on that device's link */
 	uint32_t mtu;             /* of the whole route, as far as it is known */
 	struct ip_addr underlay6; /* the node's address, if addr is its name; else none */
+	bool send_encrypted, refuse_clear;
 };
 /* Other nodes: tunnelled packets from other machines are dropped. */
 [[nodiscard]] int ebpf_set_node(struct ebpf *e, const struct ip_addr *addr, const struct ebpf_route *route,
                                 struct mesh_err *err);
 void ebpf_del_node(struct ebpf *e, const struct ip_addr *addr);
+/* Spares the programs a lookup for each packet, if no node has encryption any more. */
+void ebpf_check_encryption(struct ebpf *e);
 
 /* Why the programs cannot write outer headers, which encryption needs (static text); NULL: they can. */
 const char *ebpf_headers_reason(const struct ebpf *e);

@@ -138,6 +138,8 @@ enum ebpf_prog {
 	PROG_TASK = ENTRY_TASK,
 	PROG_WIREGUARD = ENTRY_WIREGUARD,
 	PROG_XDP = ENTRY_MAX,
+	PROG_TO_VXLAN, /* A hand-over leaves these two alone, because they know no flows. */
+	PROG_TO_WIREGUARD,
 	PROG_MAX
 };
 struct attachment {

@@ -432,6 +432,8 @@ int ebpf_load(struct ebpf *e, const struct ebpf_config *c, struct mesh_err *err)
 	e->prog_fd[PROG_VXLAN] = PROG_FD(e, from_vxlan);
 	e->prog_fd[PROG_TASK] = PROG_FD(e, from_task);
 	e->prog_fd[PROG_WIREGUARD] = PROG_FD(e, from_wireguard);
+	e->prog_fd[PROG_TO_VXLAN] = loaded_program_fd(e, "to_vxlan");
+	e->prog_fd[PROG_TO_WIREGUARD] = loaded_program_fd(e, "to_wireguard");
 	e->before_fd = loaded_map(e, "before")->fd;
 	int inbound = PROG_FD(e, inbound);
 	if (bpf_map_update_elem(loaded_map(e, "inbound_prog")->fd, &(uint32_t){ 0 }, &inbound, BPF_ANY))

@@ -120,7 +120,7 @@ static int resolve_overlay(struct node *node, const struct dp_task *t, const str
 	out->wire.has_clients = net->ingress;
 	out->wire.mtu = mtu_of_task(node, t, net);
 	out->wire.next_hop = node->driver->routes && ID_EQ(t->id, node->desired.self); /* nft/rules_proxied.c */
-	out->wire.single_sctp = task_is_secret(node, t);
+	out->wire.single_sctp = node->pairs.count || task_is_secret(node, t);
 	return mtu_check(node, net, err);
 }
 

@@ -163,7 +163,7 @@ static bool all_answer(const struct desired *s)
 	bool ingress = false;
 	MAP_FOREACH(&s->networks, e)
 		ingress |= ((const struct dp_network *)e->value)->ingress;
-	return ingress && !node_needs_encryption(s);
+	return ingress && !node_has_encrypted_network(s);
 }
 
 static void choose_peers(struct liveness_part *self, int64_t now)

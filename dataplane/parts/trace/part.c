@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "base/os/clock.h"
+#include "bpf/abi.h"
 #include "dataplane/node/peer.h"
 #include "dataplane/parts/dns/part.h"
 #include "dataplane/parts/egress/part.h"
@@ -168,7 +169,7 @@ static const char *network_of(const struct node *node, uint32_t vni)
 static void set_names(const struct node *node, struct dp_event *e, const struct dp_packet *s)
 {
 	const struct dp_task *t = task_of_netns(node, s->netns);
-	const char *network = network_of(node, s->vni);
+	const char *network = network_of(node, s->vni & ~ABI_BY_WIREGUARD);
 
 	e->from_name = t && t->nets.n ? name_of(node, &t->nets.v[0].wire.ip) : name_of(node, &s->from.ip);
 	if (t && !e->from_name)
@@ -260,8 +261,9 @@ static void set_event(const struct trace_part *self, struct dp_event *e, const s
 		                .new_to = place_text(&s->new_to),
 		                .device = device_text(s->ifindex),
 		                .out_device = device_text(s->out_ifindex),
-		                .vni = s->vni,
-		                .encrypted = dp_is_encrypted(s->vni) && strcmp(s->reason, "clear") != 0,
+		                .vni = s->vni & ~ABI_BY_WIREGUARD,
+		                .encrypted = ((s->vni & ABI_BY_WIREGUARD) || dp_is_encrypted(s->vni)) &&
+		                             strcmp(s->reason, "clear") != 0,
 		                .length = s->length,
 		                .ttl = s->ttl,
 		                .watchers = s->watchers };

@@ -11,6 +11,7 @@ struct tunnel_part {
 	struct node *node;
 	uint32_t link_mtu;   /* of the link that has the address; it counts while this node is alone */
 	uint32_t device_mtu; /* as it was last set */
+	bool encrypted;      /* The tasks have the MTU for encrypted pairs. */
 };
 
 static void follow_task(struct node *node, struct dp_task *t)
@@ -25,6 +26,7 @@ static void follow_task(struct node *node, struct dp_task *t)
 			continue;
 		w->widest_mtu = w->mtu > w->widest_mtu ? w->mtu : w->widest_mtu;
 		w->mtu = mtu;
+		w->single_sctp |= node->pairs.count > 0;
 		int rc = wire_set_mtu(&node->wire, ns, w, &err);
 		if (rc)
 			log_warn("a task's interface keeps its old MTU task=%s interface=%s error=%s", t->id.s, w->name,
@@ -75,11 +77,13 @@ static void follow_mtu(struct tunnel_part *self)
 
 	node->underlay_mtu = mtu_clamp(narrowest_route(self));
 	follow_device(self);
-	if (was == node->underlay_mtu)
+	if (was == node->underlay_mtu && self->encrypted == (node->pairs.count > 0))
 		return;
 
-	log_info("the underlay has another MTU, networks follow was=%u now=%u overlay=%u", was, node->underlay_mtu,
-	         mtu_of_tunnel(node));
+	self->encrypted = node->pairs.count > 0;
+	if (was != node->underlay_mtu)
+		log_info("the underlay has another MTU, networks follow was=%u now=%u overlay=%u", was,
+		         node->underlay_mtu, mtu_of_tunnel(node));
 	if (node->driver->tunnel_mtu)
 		node->driver->tunnel_mtu(node, mtu_of_tunnel(node));
 	MAP_FOREACH(&node->tasks, e)

@@ -5,6 +5,7 @@
 #include <net/if.h>
 
 #include "base/os/log.h"
+#include "dataplane/probe/probe.h"
 
 static const uint8_t no_key[WG_KEY];
 
@@ -121,7 +122,8 @@ static int begin(struct wireguard_part *self, struct secret_link *w)
 {
 	if (w->up)
 		return 0;
-	int rc = kern_link_up(self->node->wire.k, w->ifindex, 0);
+	/* Of all packets only probes are held to the device's MTU. */
+	int rc = kern_link_up(self->node->wire.k, w->ifindex, PROBE_SIZE_MAX);
 	w->up = !rc;
 	wireguard_aim(self);
 	return rc;
@@ -134,7 +136,7 @@ int wireguard_set_peers(struct wireguard_part *self, int which)
 	struct nfnl *l = self->l;
 	struct wg_peers want = { 0 }, set = { 0 }, del = { 0 };
 
-	if (node_needs_encryption(&node->desired) || self->rekey.at.step != REKEY_REST)
+	if (node_needs_encryption(node) || self->rekey.at.step != REKEY_REST)
 		wireguard_want(&node->desired, which, wireguard_port(node, which), &want);
 	wg_diff(&w->peers, &want, &set, &del);
 	int rc = want.len ? begin(self, w) : 0;

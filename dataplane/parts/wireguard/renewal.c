@@ -254,7 +254,7 @@ void renewal_step(struct wireguard_part *self)
 	bool due = rekey_due(&self->rekey, node->config.key_lifetime_s,
 	                     hash64(node->desired.self.s, strlen(node->desired.self.s)), now);
 	bool rests = self->rekey.at.step == REKEY_REST;
-	if (rests && !node_needs_encryption(&node->desired)) { /* nobody sends it anything that is encrypted */
+	if (rests && !node_needs_encryption(node)) { /* nobody sends it anything that is encrypted */
 		if (due && !renew(self)) {
 			keep(self);
 			renewal_tell(self);

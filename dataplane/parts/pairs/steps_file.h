@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   the text of the file that keeps each pair's step, so that a reboot lets no pair fall back to clear text. Pure.
+ * Format: a line "NODE-ID STEP" for each pair that is not PAIR_CLEAR. STEP is the digit of an enum pair_step.
+ */
+#pragma once
+
+#include "base/core/buf.h"
+#include "base/core/map.h"
+
+#define STEPS_FILE_MAX (4 << 20)
+
+/* steps maps the id of a node to its enum pair_step. */
+void steps_file_format(const struct map *steps, struct buf *out);
+/* Adds the lines that it understands to steps, whose values the caller frees. */
+void steps_file_parse(const char *text, size_t n, struct map *steps);
