@@ -26,36 +26,55 @@ int wg_open(struct nfnl **out, struct mesh_err *err)
 
 /* ---- what the kernel says ------------------------------------------------------------------------ */
 
-/* p->addr has what the peer may send from. Without an endpoint its port stays 0, which is not wanted. */
-static void decode_endpoint(const struct nlattr *a, struct wg_peer *p)
+struct wg_peer *wg_device_add_peer(struct wg_device *d, const uint8_t key[WG_KEY])
+{
+	if (!d->peers.len || memcmp(d->peers.data[d->peers.len - 1].key, key, WG_KEY) != 0) {
+		struct wg_peer p = { .addr.b = { [10] = 0xff, [11] = 0xff } };
+		memcpy(p.key, key, WG_KEY);
+		vec_push(&d->peers, p);
+		d->endpoint6 = (struct ip_addr){ 0 };
+	}
+	return &d->peers.data[d->peers.len - 1];
+}
+
+void wg_device_allow(struct wg_device *d, const uint8_t ipv4[4])
+{
+	struct wg_peer *p = &d->peers.data[d->peers.len - 1];
+	struct ip_addr name = underlay_name(&d->endpoint6);
+
+	p->addr = (struct ip_addr){ .b = { [10] = 0xff, [11] = 0xff } };
+	memcpy(p->addr.b + 12, ipv4, 4);
+	if (!ip_addr_is_none(&d->endpoint6) && memcmp(&name, &p->addr, sizeof(name)) == 0)
+		p->addr = d->endpoint6;
+}
+
+static void decode_endpoint(const struct nlattr *a, struct wg_peer *p, struct wg_device *out)
 {
 	struct sockaddr_in four;
 	struct sockaddr_in6 six;
-	struct ip_addr addr;
 	if (nfnl_value(a, &four, sizeof(four)))
 		p->port = ntohs(four.sin_port);
 	if (!nfnl_value(a, &six, sizeof(six)))
 		return;
 	p->port = ntohs(six.sin6_port);
-	memcpy(addr.b, &six.sin6_addr, sizeof(addr.b));
-	struct ip_addr name = underlay_name(&addr);
-	if (memcmp(&name, &p->addr, sizeof(name)) == 0)
-		p->addr = addr;
+	memcpy(out->endpoint6.b, &six.sin6_addr, sizeof(out->endpoint6.b));
 }
 
-static void decode_peer(const struct nlattr *a, struct wg_peers *out)
+/* If a peer's address does not fit into a message, the next message has its key again, and the address. */
+static void decode_peer(const struct nlattr *a, struct wg_device *out)
 {
-	struct wg_peer p = { .addr.b = { [10] = 0xff, [11] = 0xff } };
-	int64_t agreed[2] = { 0 }; /* seconds, nanoseconds */
-	/* A peer with many addresses comes in several pieces; ours have one. */
-	const struct nlattr *ips = nfnl_in(a, WGPEER_A_ALLOWEDIPS), *ip = nfnl_in(ips, 0);
-	if (!nfnl_value(nfnl_in(a, WGPEER_A_PUBLIC_KEY), p.key, sizeof(p.key)))
+	const struct nlattr *ip = nfnl_in(nfnl_in(a, WGPEER_A_ALLOWEDIPS), 0);
+	uint8_t key[WG_KEY], allowed[4];
+	int64_t agreed[2]; /* seconds, nanoseconds */
+	if (!nfnl_value(nfnl_in(a, WGPEER_A_PUBLIC_KEY), key, sizeof(key)))
 		return;
-	(void)nfnl_value(nfnl_in(ip, WGALLOWEDIP_A_IPADDR), p.addr.b + 12, 4); /* none: 0.0.0.0, which is not wanted */
-	(void)nfnl_value(nfnl_in(a, WGPEER_A_LAST_HANDSHAKE_TIME), agreed, sizeof(agreed));
-	decode_endpoint(nfnl_in(a, WGPEER_A_ENDPOINT), &p);
-	p.agreed = agreed[0] * NS_PER_SEC + agreed[1];
-	vec_push(out, p);
+
+	struct wg_peer *p = wg_device_add_peer(out, key);
+	if (nfnl_value(nfnl_in(a, WGPEER_A_LAST_HANDSHAKE_TIME), agreed, sizeof(agreed)))
+		p->agreed = agreed[0] * NS_PER_SEC + agreed[1];
+	decode_endpoint(nfnl_in(a, WGPEER_A_ENDPOINT), p, out);
+	if (nfnl_value(nfnl_in(ip, WGALLOWEDIP_A_IPADDR), allowed, sizeof(allowed)))
+		wg_device_allow(out, allowed);
 }
 
 void wg_decode(const void *p, size_t n, struct wg_device *out)
@@ -69,7 +88,7 @@ void wg_decode(const void *p, size_t n, struct wg_device *out)
 		return;
 	int left = mnl_attr_get_payload_len(peers);
 	for (a = mnl_attr_get_payload(peers); mnl_attr_ok(a, left); a = mnl_attr_next(a)) {
-		decode_peer(a, &out->peers);
+		decode_peer(a, out);
 		left -= (int)MNL_ALIGN(a->nla_len);
 	}
 }

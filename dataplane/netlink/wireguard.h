@@ -25,6 +25,7 @@ struct wg_device {
 	uint8_t key[WG_KEY]; /* public; all zero: it has none yet */
 	uint16_t port;
 	struct wg_peers peers;
+	struct ip_addr endpoint6; /* of the last peer, for decoders; none if it is IPv4 */
 };
 
 struct nfnl;
@@ -47,6 +48,10 @@ struct nfnl;
 
 /* ---- pure ---- */
 
+/* For decoders. Returns the last peer if it has this key, or else a new one, whose address and port are 0. */
+struct wg_peer *wg_device_add_peer(struct wg_device *d, const uint8_t key[WG_KEY]);
+/* For decoders. The last peer may send from this address. It follows that peer's endpoint. */
+void wg_device_allow(struct wg_device *d, const uint8_t ipv4[4]);
 /* One message of the kernel's about a device, n bytes of attributes; foreign. Peers are added to those in out. */
 void wg_decode(const void *p, size_t n, struct wg_device *out);
 /* set: those of want that are not in have as they are; del: those whose key is not wanted. Set first, then delete. */

@@ -177,7 +177,7 @@ static void read_device(struct wg_peer p, const void *at, size_t size)
 	struct nlattr *peers = mnl_attr_nest_start(h, WGDEVICE_A_PEERS);
 	for (int i = 0; i < 2; i++) { /* the second was never configured whole */
 		struct nlattr *one = mnl_attr_nest_start(h, 0);
-		mnl_attr_put(h, WGPEER_A_PUBLIC_KEY, WG_KEY, p.key);
+		mnl_attr_put(h, WGPEER_A_PUBLIC_KEY, WG_KEY, i ? peer(9, 0, 0).key : p.key);
 		if (i == 0) {
 			mnl_attr_put(h, WGPEER_A_ENDPOINT, size, at);
 			mnl_attr_put(h, WGPEER_A_LAST_HANDSHAKE_TIME, sizeof(agreed), agreed);
@@ -224,6 +224,51 @@ static void a_device_is_read(void **)
 	read_device(p, &six, sizeof(six));
 }
 
+/* Decodes a message with one piece of a peer: its endpoint, its allowed address, or both. */
+static void read_piece(const struct wg_peer *p, bool endpoint, bool allowed, struct wg_device *out)
+{
+	alignas(8) char buf[512] = { 0 };
+	struct nlmsghdr *h = mnl_nlmsg_put_header(buf);
+	struct ip_addr name = underlay_name(&p->addr);
+	struct sockaddr_in four = { .sin_family = AF_INET, .sin_port = htons(p->port) };
+	struct sockaddr_in6 six = { .sin6_family = AF_INET6, .sin6_port = htons(p->port) };
+	memcpy(&six.sin6_addr, p->addr.b, 16);
+
+	struct nlattr *peers = mnl_attr_nest_start(h, WGDEVICE_A_PEERS), *one = mnl_attr_nest_start(h, 0);
+	mnl_attr_put(h, WGPEER_A_PUBLIC_KEY, WG_KEY, p->key);
+	if (endpoint && ip_addr_is_v4(&p->addr))
+		mnl_attr_put(h, WGPEER_A_ENDPOINT, sizeof(four), &four);
+	else if (endpoint)
+		mnl_attr_put(h, WGPEER_A_ENDPOINT, sizeof(six), &six);
+	struct nlattr *ips = mnl_attr_nest_start(h, WGPEER_A_ALLOWEDIPS);
+	if (allowed) {
+		struct nlattr *ip = mnl_attr_nest_start(h, 0);
+		mnl_attr_put(h, WGALLOWEDIP_A_IPADDR, 4, name.b + 12);
+		mnl_attr_nest_end(h, ip);
+	}
+	mnl_attr_nest_end(h, ips);
+	mnl_attr_nest_end(h, one);
+	mnl_attr_nest_end(h, peers);
+	wg_decode(mnl_nlmsg_get_payload(h), mnl_nlmsg_get_payload_len(h), out);
+}
+
+/* If a peer's address does not fit into a message, the next one repeats its key (linux/wireguard.h). */
+static void a_peer_is_split_over_two_messages(void **)
+{
+	struct wg_peer all[] = { peer(1, 11, 4790), peer(2, 12, 4790), peer(3, 13, 4790) };
+	struct wg_device d = { 0 };
+	assert_int_equal(ip_addr_parse("fd00::c", &all[1].addr, NULL), 0);
+
+	for (int i = 0; i < 2; i++) {
+		read_piece(&all[i], true, false, &d);
+		read_piece(&all[i], false, true, &d);
+	}
+	read_piece(&all[2], true, true, &d);
+	assert_int_equal(d.peers.len, 3);
+	assert_string_equal(diff(&d.peers, &(struct wg_peers){ all, 3 }), "");
+	vec_fini(&d.peers);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -231,6 +276,7 @@ int main(void)
 		cmocka_unit_test(only_an_encrypted_network_needs_peers),
 		cmocka_unit_test(a_node_that_takes_clients_in_needs_peers),
 		cmocka_unit_test(a_device_is_read),
+		cmocka_unit_test(a_peer_is_split_over_two_messages),
 	};
 	return cmocka_run_group_tests_name("wireguard", tests, NULL, NULL);
 }
