@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * Role:   finds and ends the resolver and the opener of an earlier daemon, which may be of another build.
- * Format: a directory has a file for each process. Its name is the pid, and its text is the process's start time.
- */
+/* Role: finds and ends the resolver and the opener of an earlier daemon, which may be of another build. */
 #pragma once
 
 #include <sys/types.h>
@@ -16,10 +13,7 @@ struct earlier {
 };
 struct earlier_list VEC(struct earlier);
 
-/* In all functions dir may be NULL: then nothing is stored. */
-void earlier_note(const char *dir, pid_t pid);
-void earlier_forget(const char *dir, pid_t pid);
-/* Adds those that still run, and forgets the others. */
+/* Adds those that still run, and forgets the others. dir is that of pid_notes.h. */
 void earlier_find(const char *dir, struct earlier_list *out);
 
 void earlier_signal(const struct earlier_list *all, int signal);

@@ -18,6 +18,7 @@
 #include "base/os/confined.h"
 #include "base/os/fs.h"
 #include "base/os/io.h"
+#include "base/os/pid_notes.h"
 #include "dataplane/parts/dns/resolver/main.h"
 #include "dataplane/parts/dns/server_int.h"
 #include "dataplane/parts/dns/sockets.h"
@@ -474,7 +475,7 @@ static int start_one(const struct supervisor *v, struct confined *c, const char 
 {
 	int rc = confined_start(c, CONFINED_SHIM, name, fds, n_fds);
 	if (!rc)
-		earlier_note(v->s->dir, c->pid);
+		pid_notes_add(v->s->dir, c->pid);
 	return rc;
 }
 
@@ -492,8 +493,8 @@ static int start_both(struct supervisor *v)
 
 static void forget_both(const struct supervisor *v)
 {
-	earlier_forget(v->s->dir, v->process.pid);
-	earlier_forget(v->s->dir, v->opener.pid);
+	pid_notes_remove(v->s->dir, v->process.pid);
+	pid_notes_remove(v->s->dir, v->opener.pid);
 }
 
 static void start(struct supervisor *v)
