@@ -118,10 +118,10 @@ struct dp_report {
 void dp_host_fini(struct dp_host *h);
 void dp_host_free(struct dp_host *h);
 /*
- * The host's links and routes as they are now, without a data plane; ports stay empty. Any thread. name: as in
- * dp_config.
+ * The host's links and routes as they are now, without a data plane; ports stay empty. Any thread. name, run_dir:
+ * as in dp_config.
  */
-[[nodiscard]] int dp_host_read(const char *name, struct dp_host **out, struct mesh_err *err);
+[[nodiscard]] int dp_host_read(const char *name, const char *run_dir, struct dp_host **out, struct mesh_err *err);
 
 #define DP_ANSWERING_MAX 4
 /*
@@ -352,15 +352,15 @@ void dp_fills_get(struct dp *d, struct dp_fills *out);
 
 /*
  * Other nodes that this one has to exchange encrypted packets with, and when the two last agreed on a session key. call:
- * tries to agree with those where that is long ago. name: as in dp_config. -ENODEV: there is no device that encrypts.
- * Any thread; blocks for some round trips to the kernel.
+ * tries to agree with those where that is long ago. name, run_dir: as in dp_config. -ENODEV: there is no device that encrypts.
+ * Any thread; blocks for some round trips to the kernel or to wireguard-go.
  */
 struct dp_secret {
 	struct ip_addr node; /* its IPv4 address or its name (base/net/underlay.h) */
 	bool agreed;         /* within the last three minutes, after which a session ends */
 };
 struct dp_secrets VEC(struct dp_secret);
-[[nodiscard]] int dp_secrets_read(const char *name, bool call, struct dp_secrets *out);
+[[nodiscard]] int dp_secrets_read(const char *name, const char *run_dir, bool call, struct dp_secrets *out);
 
 /* The link by which this machine reaches an address, and the work that its card takes over. */
 struct dp_card {

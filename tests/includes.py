@@ -38,7 +38,7 @@ BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
 # What the static mesh-shim has.
 SHIM_FOLDERS = ["control/helpers", "control/features/bench/helpers", "control/features/door/helpers", "control/features/volumes/helpers"]
 SHIM = ["base/core/cause.h", "base/text/tar.h", "base/os/channel.h", "base/os/confine.h", "base/os/confined.h", "base/os/clock.h", "base/os/io.h", "base/os/sandbox_root.h", "base/os/syscalls.h", "base/spec/shipped.h", "base/text/utf8.h", "dataplane/state/proxy_fds.h", "dataplane/probe/probe.h",
-        "dataplane/parts/dns/opener/main.h", "dataplane/parts/dns/resolver/main.h",
+        "dataplane/parts/dns/opener/main.h", "dataplane/parts/dns/resolver/main.h", "dataplane/parts/wireguard/launch.h",
         "control/features/door/haproxy/layout.h", *SHIM_FOLDERS]
 
 # Only the programs include programs.
@@ -124,7 +124,7 @@ OWNER = {
     r"bpf/(libbpf|bpf|btf)\.h": r"dataplane/drivers/ebpf/",
     r"wolfssl/.*": r"control/net/|control/features/door/x509/|control/agent/logs/connection\.c|cli/core/tls\.c",
     r"gnutls/.*": r"control/net/aes_gcm\.c",
-    r"nettle/.*": r"base/(core/sha256|net/websocket|text/base64)\.c|control/net/ecdsa\.c|control/(features/\w+/)?helpers/",
+    r"nettle/.*": r"base/(core/sha256|net/websocket|text/base64)\.c|control/net/ecdsa\.c|dataplane/parts/wireguard/uapi\.c|control/(features/\w+/)?helpers/",
     r"z(lib|std)\.h": r"control/(image|helpers|features/volumes/helpers|distribution)/|control/agent/logs/message\.c",
     r"seccomp\.h": r"base/os/confine\.c",
     r"pcre2\.h": r"base/spec/routes/budget\.c",

@@ -144,11 +144,11 @@ static int allow(scmp_filter_ctx filter, const char *names)
 	return rc;
 }
 
-static int allow_only(scmp_filter_ctx filter, const struct confine_only *only)
+static int add_rules(scmp_filter_ctx filter, uint32_t action, const struct confine_only *only)
 {
 	int rc = 0;
 	for (; !rc && only && only->call; only++)
-		rc = seccomp_rule_add(filter, SCMP_ACT_ALLOW, seccomp_syscall_resolve_name(only->call), 1,
+		rc = seccomp_rule_add(filter, action, seccomp_syscall_resolve_name(only->call), 1,
 		                      SCMP_CMP(only->argument, SCMP_CMP_MASKED_EQ, UINT32_MAX, only->value));
 	return rc;
 }
@@ -193,11 +193,13 @@ static bool limit_calls(const struct confine *c)
 	if (!rc)
 		rc = allow(filter, c->calls ? c->calls : "");
 	if (!rc)
-		rc = allow_only(filter, c->only);
+		rc = add_rules(filter, SCMP_ACT_ALLOW, c->only);
+	if (!rc)
+		rc = add_rules(filter, SCMP_ACT_ERRNO(0), c->skipped);
 	if (!rc && c->threads)
 		rc = allow_threads(filter);
 	if (!rc && c->forks)
-		rc = allow_only(filter, fork_calls);
+		rc = add_rules(filter, SCMP_ACT_ALLOW, fork_calls);
 	/* Before Linux 5.16, a filter would also turn on a defence against Spectre that slows the whole process. */
 	if (!rc)
 		(void)seccomp_attr_set(filter, SCMP_FLTATR_CTL_SSB, 1); /* Linux 4.16 does not know it */

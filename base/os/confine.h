@@ -13,7 +13,8 @@
 /* Debian and systemd give none of these numbers to an account, and containers with 65536 users have them. */
 enum confine_user {
 	CONFINE_ROOT,
-	CONFINE_DNS_OPENER = 65519,
+	CONFINE_WIREGUARD = 65518,
+	CONFINE_DNS_OPENER,
 	CONFINE_DNS,
 	CONFINE_TLS,
 	CONFINE_METRICS,
@@ -58,10 +59,11 @@ struct confine {
 	 * poll and close its descriptors. No memory becomes executable unless "mmap" is named. Other calls fail with ENOSYS.
 	 */
 	const char *calls;
-	const struct confine_only *only; /* more calls; may be NULL. A row of zeros ends them */
-	bool threads;                    /* it may start threads, but no processes */
-	bool forks;                      /* it may call confine_fork */
-	bool any_call;                   /* it starts programs of others, which would inherit a list */
+	const struct confine_only *only;    /* more calls; may be NULL. A row of zeros ends them */
+	const struct confine_only *skipped; /* The same for calls that return 0 and do nothing. */
+	bool threads;                       /* it may start threads, but no processes */
+	bool forks;                         /* it may call confine_fork */
+	bool any_call;                      /* it starts programs of others, which would inherit a list */
 };
 
 enum confine_step { CONFINE_USER = 1, CONFINE_CAPS = 2, CONFINE_FOLDER = 4, CONFINE_CALLS = 8 };

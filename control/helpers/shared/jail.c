@@ -96,9 +96,23 @@ static bool begin_root(void)
 	       sandbox_show_all(libraries);
 }
 
+static bool seal_root(void)
+{
+	return !mount(NULL, ".", NULL, MS_BIND | MS_REMOUNT | MS_RDONLY, NULL);
+}
+
 static bool finish_root(void)
 {
-	return !mount(NULL, ".", NULL, MS_BIND | MS_REMOUNT | MS_RDONLY, NULL) && !chroot(".");
+	return seal_root() && !chroot(".");
+}
+
+bool jail_enter_lasting(bool (*add_files)(void))
+{
+	if (!begin_root() || !add_files() || !seal_root())
+		return false;
+	if (syscall(SYS_pivot_root, ".", ".")) /* It fails on a machine that runs from its initramfs. */
+		return !chroot(".");
+	return !umount2(".", MNT_DETACH) && !chdir("/");
 }
 
 bool jail_enter_programs(void)

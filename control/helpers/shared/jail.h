@@ -43,8 +43,13 @@ bool jail_enter(int dir);
 bool jail_enter_programs(void);
 /* This one has what name lookups need, and the certificates that the machine trusts. */
 bool jail_enter_network(void);
+/*
+ * This one has what add_files puts into the working directory. It is for a process that runs for long: its namespace keeps
+ * none of the machine's other mounts busy.
+ */
+bool jail_enter_lasting(bool (*add_files)(void));
 
-/* Tries those two and the mount of jail_open, in child processes. False: one of them does not work on this machine. */
+/* Tries the first two and the mount of jail_open, in child processes. False: one of them does not work on this machine. */
 bool jail_probe(void);
 
 /* Wipes the variables that the process has from the daemon. */

@@ -100,7 +100,7 @@ static bool is_silent(const struct doctor_peer *p)
 static void look_at_secrets(struct doctor *d, bool call)
 {
 	struct dp_secrets all = { 0 };
-	if (dp_secrets_read(NETWORK_MARK, call, &all))
+	if (dp_secrets_read(NETWORK_MARK, d->m->opt->run, call, &all))
 		all.len = 0; /* as a node that has nothing to encrypt: why it cannot is in its description */
 	for (size_t i = 0; i < d->ways.len; i++)
 		for (size_t k = 0; k < all.len; k++)

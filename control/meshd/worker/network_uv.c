@@ -792,7 +792,7 @@ void network_describe(struct network *n, struct md_node_description *d)
 	str_set(&d->data_plane, n->driver);
 	NODE_PARTS_CALL(&n->m->parts, describe, d);
 	/* At init the data plane is not open yet, but the ingress subnet must avoid this host's subnets. */
-	int rc = n->host ? 0 : dp_host_read(NETWORK_MARK, &n->host, &err);
+	int rc = n->host ? 0 : dp_host_read(NETWORK_MARK, n->m->opt->run, &n->host, &err);
 	if (rc) {
 		log_warn("this node is described without its subnets reason=\"%s\"", mesh_err_text(&err, rc));
 		return;

@@ -233,7 +233,7 @@ void host_links(const struct wire *w, const struct kern_links *links, const stru
 	}
 }
 
-int dp_host_read(const char *name, struct dp_host **out, struct mesh_err *err)
+int dp_host_read(const char *name, const char *run_dir, struct dp_host **out, struct mesh_err *err)
 {
 	struct wire w = { .mark = name };
 	struct kern_links links = { 0 };
@@ -255,7 +255,7 @@ int dp_host_read(const char *name, struct dp_host **out, struct mesh_err *err)
 	} else {
 		*out = XNEW(struct dp_host);
 		host_links(&w, &links, &addrs, &routes, *out);
-		wireguard_keys_read(&w, &(*out)->keys);
+		wireguard_keys_read(&w, run_dir, &(*out)->keys);
 	}
 	vec_fini(&links);
 	vec_fini(&addrs);

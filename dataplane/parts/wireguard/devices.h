@@ -2,13 +2,14 @@
 /* Role: makes the two WireGuard devices, and gives them their keys and peers. */
 #pragma once
 
-#include "dataplane/netlink/wireguard.h"
+#include "dataplane/parts/wireguard/control.h"
 #include "dataplane/parts/wireguard/part.h"
 #include "dataplane/parts/wireguard/rekey.h"
 
 /* A device that encrypts; ifindex 0: there is none. */
 struct secret_link {
 	int ifindex;
+	struct wg_control control;
 	uint8_t key[WG_KEY];
 	struct wg_peers peers;
 	bool up;
@@ -16,12 +17,12 @@ struct secret_link {
 /* Without the first, this node cannot encrypt. The second is there while keys are renewed (rekey.h). */
 struct wireguard_part {
 	struct node *node;
-	struct nfnl *l;
 	struct secret_link link[2];
 	struct rekey rekey;
 	int64_t renewed; /* when this daemon last gave the first device another key; ns since 1970 */
 	struct rekey_at wanted;
-	int64_t again_s; /* not before then: a second device could not be made */
+	int64_t again_s;    /* not before then: a second device could not be made */
+	bool lacks_program; /* The node could encrypt if wireguard-go were installed. */
 };
 
 /* 4790 and 4793, if tunnels use 4789: some network cards take 4791 for RoCE. */

@@ -3,14 +3,15 @@
 
 #include <stdio.h>
 
+#include "base/os/fs.h"
 #include "base/os/log.h"
 #include "dataplane/parts/wireguard/renewal.h"
 
 /* Forgets the devices, not what this node was told of keys. */
 static void forget(struct wireguard_part *self)
 {
-	nfnl_close(TAKE(self->l));
 	for (int i = 0; i < 2; i++) {
+		wg_control_close(&self->link[i].control);
 		vec_fini(&self->link[i].peers);
 		self->link[i] = (struct secret_link){ 0 };
 	}
@@ -22,9 +23,8 @@ static int make_and_attach(struct wireguard_part *self, struct mesh_err *err)
 	if (!self->node->driver->encrypts)
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "the nft driver cannot");
 
-	int rc = wg_open(&self->l, err);
-	if (!rc)
-		rc = wireguard_make(self, 0, err);
+	int rc = wireguard_make(self, 0, err);
+	self->lacks_program = rc == MESH_E_NOT_FOUND;
 	if (rc)
 		return rc;
 	renewal_adopt(self);
@@ -51,6 +51,7 @@ static void start(struct wireguard_part *self)
 		return;
 	}
 	self->node->encrypts = true;
+	host->clear_why[0] = '\0';
 	renewal_tell(self);
 }
 
@@ -78,11 +79,14 @@ static int on_open(void *arg, const struct parts *, struct mesh_err *)
 static void on_observe(void *arg, struct dump *l)
 {
 	struct wireguard_part *self = arg;
-	const struct secret_link *w = self->link;
+	struct secret_link *w = self->link;
 	bool second = w[1].ifindex && !dump_link(l, w[1].ifindex);
 	if (!w[0].ifindex || (dump_link(l, w[0].ifindex) && !second))
 		return;
 
+	for (int i = 0; i < 2; i++)
+		if (!dump_link(l, w[i].ifindex))
+			wg_control_stop(&w[i].control);
 	start_again(self);
 	if (w[0].ifindex)
 		log_warn(second ? "the second WireGuard device was gone, keys are renewed later"
@@ -128,10 +132,41 @@ static const char *on_keep(void *arg, bool ruleset)
 	return changed;
 }
 
+static int64_t on_due(void *arg)
+{
+	const struct wireguard_part *self = arg;
+	return earliest(wg_control_due(&self->link[0].control), wg_control_due(&self->link[1].control));
+}
+
+static void look_for_program(struct wireguard_part *self)
+{
+	CLEAN_FREE char *program = wg_process_program();
+	if (program)
+		start_again(self);
+}
+
 static void on_poll(void *arg, const struct turn *turn)
 {
-	if (turn->second)
-		renewal_step(arg);
+	struct wireguard_part *self = arg;
+
+	for (int i = 0; i < 2; i++)
+		wg_control_repair(&self->link[i].control, &self->link[i].peers);
+	if (!turn->second)
+		return;
+	if (self->lacks_program)
+		look_for_program(self);
+	renewal_step(self);
+}
+
+/* The part "tunnel" deletes the links. A process ends with its link, also one that this daemon has not adopted. */
+static void on_remove(void *arg)
+{
+	struct wireguard_part *self = arg;
+	CLEAN_FREE char *files = xasprintf("%s/" WG_PROCESS_DIR, self->node->config.run_dir);
+
+	for (int i = 0; i < 2; i++)
+		wg_control_stop(&self->link[i].control);
+	fs_remove_tree(files);
 }
 
 static void on_close(void *arg)
@@ -145,6 +180,8 @@ const struct part wireguard_part = {
 	.observe = on_observe,
 	.apply[BEFORE_PLAN] = on_apply,
 	.keep = on_keep,
+	.due = on_due,
 	.poll = on_poll,
+	.remove = on_remove,
 	.close = on_close,
 };

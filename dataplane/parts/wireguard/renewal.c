@@ -64,24 +64,34 @@ void renewal_tell(struct wireguard_part *self)
 	put_keys(&self->rekey, self->link[0].key, self->link[1].key, &self->node->host.keys);
 }
 
-void wireguard_keys_read(const struct wire *w, struct dp_keys *out)
+static int peek_key(const char *run_dir, const char *name, uint8_t out[WG_KEY])
 {
-	struct wg_device now[2] = { 0 };
+	struct wg_control control = { 0 };
+	struct wg_device now = { 0 };
+
+	int rc = wg_control_peek(&control, run_dir, name);
+	if (!rc)
+		rc = wg_control_read(&control, &now);
+	memcpy(out, now.key, WG_KEY);
+	vec_fini(&now.peers);
+	wg_control_close(&control);
+	return rc;
+}
+
+void wireguard_keys_read(const struct wire *w, const char *run_dir, struct dp_keys *out)
+{
+	uint8_t keys[2][WG_KEY] = { 0 };
 	struct kern_link link;
 	struct rekey r = { 0 };
-	struct nfnl *l = NULL;
-	if (kern_link_get(w->k, w->wireguard_name[0], &link) || wg_open(&l, NULL))
+	if (kern_link_get(w->k, w->wireguard_name[0], &link))
 		return;
 
 	(void)read_note(w->k, link.ifindex, &r); /* A device that was just made has none. */
-	int rc = wg_read(l, link.ifindex, &now[0]);
+	int rc = peek_key(run_dir, w->wireguard_name[0], keys[0]);
 	if (!rc && r.at.step != REKEY_REST && !kern_link_get(w->k, w->wireguard_name[1], &link))
-		rc = wg_read(l, link.ifindex, &now[1]);
+		rc = peek_key(run_dir, w->wireguard_name[1], keys[1]);
 	if (!rc)
-		put_keys(&r, now[0].key, now[1].key, out);
-	vec_fini(&now[0].peers);
-	vec_fini(&now[1].peers);
-	nfnl_close(l);
+		put_keys(&r, keys[0], keys[1], out);
 }
 
 /* The key of a device without a note counts as made now. */
@@ -97,7 +107,8 @@ void renewal_adopt(struct wireguard_part *self)
 		*r = (struct rekey){ .made = now_s(), .since = now_s() };
 	self->renewed = known ? (r->made + 1) * NS_PER_SEC : 0;
 	bool there = kern_link_get(node->wire.k, node->wire.wireguard_name[1], &second) == 0;
-	if (there && r->at.step != REKEY_REST && !wireguard_make(self, 1, &err))
+	/* A device that is to be dropped is opened too, so that its process ends. */
+	if (there && !wireguard_make(self, 1, &err) && r->at.step != REKEY_REST)
 		return;
 
 	r->at.step = REKEY_REST;
@@ -130,7 +141,7 @@ static bool has_agreed(struct wireguard_part *self, int which, const struct wg_p
 
 	/* What was agreed on with an earlier key of this node is of no use to it any more. */
 	bool ours = which || p->agreed >= self->renewed;
-	if ((!ours || now - p->agreed > CALL_NS) && wg_call_peer(self->l, self->link[which].ifindex, p))
+	if ((!ours || now - p->agreed > CALL_NS) && wg_control_call_peer(&self->link[which].control, p))
 		log_debug("cannot call a node by WireGuard"); /* again in a second */
 	return ours && now - p->agreed < GONE_NS;
 }
@@ -141,7 +152,7 @@ static void look(struct wireguard_part *self, struct rekey_peers *out)
 	int64_t now = clock_wall_ns();
 
 	for (int i = 0; i < 2; i++) {
-		if (self->link[i].up && wg_read(self->l, self->link[i].ifindex, &have[i]))
+		if (self->link[i].up && wg_control_read(&self->link[i].control, &have[i]))
 			have[i].peers.len = 0; /* as if nobody answered: nothing is begun */
 		if (have[i].peers.len)
 			qsort(have[i].peers.data, have[i].peers.len, sizeof(struct wg_peer), by_key);
@@ -183,7 +194,7 @@ static int make_second(struct wireguard_part *self)
 	int rc = wireguard_make(self, 1, &err);
 	rc = rc ? rc : ebpf_attach(node->ebpf, EBPF_WIREGUARD, (unsigned)w->ifindex, &err);
 	if (!rc) {
-		rc = kern_link_up(node->wire.k, w->ifindex, 0);
+		rc = wg_control_up(&w->control, node->wire.k);
 		w->up = !rc;
 		if (rc)
 			(void)mesh_fail(&err, rc, "UDP port %u", wireguard_port(node, 1));
