@@ -3,6 +3,8 @@
 
 #include <errno.h>
 
+#include "dataplane/probe/probe.h"
+
 #define PEEK_MS 1000
 
 static const uint8_t no_key[WG_KEY];
@@ -141,7 +143,8 @@ static int judge(struct wg_control *c, int rc)
 
 int wg_control_up(struct wg_control *c, struct kern *k)
 {
-	int rc = kern_link_up(k, c->ifindex, 0);
+	/* Of all packets only probes are held to the device's MTU. */
+	int rc = kern_link_up(k, c->ifindex, PROBE_SIZE_MAX);
 	struct wg_process *p = c->process;
 	if (rc || !p || p->pid)
 		return rc;

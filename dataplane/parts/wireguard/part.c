@@ -18,10 +18,25 @@ static void forget(struct wireguard_part *self)
 	self->node->encrypts = false;
 }
 
+/* Only the ebpf driver guards the devices, so those that it has left would let anybody send to their peers. */
+static void delete_devices(struct node *node)
+{
+	for (int i = 0; i < 2; i++) {
+		struct kern_link l;
+		if (kern_link_get(node->wire.k, node->wire.wireguard_name[i], &l))
+			continue;
+		int rc = kern_links_del(node->wire.k, &l.ifindex, 1);
+		if (rc)
+			log_error("cannot remove a WireGuard device link=%s error=%s", l.name, mesh_code_text(rc));
+	}
+}
+
 static int make_and_attach(struct wireguard_part *self, struct mesh_err *err)
 {
-	if (!self->node->driver->encrypts)
+	if (!self->node->driver->encrypts) {
+		delete_devices(self->node);
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "the nft driver cannot");
+	}
 
 	int rc = wireguard_make(self, 0, err);
 	self->lacks_program = rc == MESH_E_NOT_FOUND;
