@@ -21,12 +21,15 @@ int to_wireguard(struct __sk_buff *skb)
 {
 	__u32 in_use = runtime_of()->wireguard_ifindex;
 
-	if (skb->mark == ABI_MARK_IF_ENCRYPTED && is_for_encrypted_node(skb))
+	/* After a redirect the sender sees success, also if a queue is full. So an error tells it only of a refusal. */
+	if (skb->mark == ABI_MARK_IF_ENCRYPTED && is_for_encrypted_node(skb)) {
 		skb->mark = ABI_MARK_ENCRYPT;
+		return bpf_redirect(in_use, 0);
+	}
 	if (skb->mark != ABI_MARK_ENCRYPT)
 		return TC_ACT_SHOT;
 	/* Probers know only the first device, and the second one sends while keys are renewed. */
-	if (in_use && in_use != skb->ifindex)
+	if (in_use != skb->ifindex)
 		return bpf_redirect(in_use, 0);
 
 	skb->mark = 0;

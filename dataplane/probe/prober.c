@@ -149,6 +149,12 @@ static int send_encrypted(struct prober *p, const struct ip_addr *node, uint32_t
 	               : 0;
 }
 
+/* Does this result of send_encrypted() say that the pair is not encrypted? */
+static bool goes_in_clear(int rc)
+{
+	return rc == -ENOBUFS || rc == -ENODEV || rc == -ENETDOWN;
+}
+
 static void put_probe(struct prober *p, unsigned size, uint64_t token)
 {
 	buf_clear(&p->packet);
@@ -158,8 +164,9 @@ static void put_probe(struct prober *p, unsigned size, uint64_t token)
 int prober_send(struct prober *p, const struct ip_addr *node, unsigned size, uint64_t token)
 {
 	put_probe(p, size > PROBE_SIZE_MIN + ABI_SECRET_OVERHEAD ? size - ABI_SECRET_OVERHEAD : PROBE_SIZE_MIN, token);
-	if (!send_encrypted(p, node, ABI_MARK_IF_ENCRYPTED))
-		return 0;
+	int rc = send_encrypted(p, node, ABI_MARK_IF_ENCRYPTED);
+	if (!goes_in_clear(rc))
+		return rc;
 	put_probe(p, size, token);
 	return send_clear(p, node);
 }
@@ -175,7 +182,8 @@ int prober_send_message(struct prober *p, const struct ip_addr *node, const void
 	struct ip_addr name = underlay_name(node);
 	buf_clear(&p->packet);
 	probe_put_message(&p->packet, &name, message, n);
-	return send_encrypted(p, node, ABI_MARK_IF_ENCRYPTED) ? send_clear(p, node) : 0;
+	int rc = send_encrypted(p, node, ABI_MARK_IF_ENCRYPTED);
+	return goes_in_clear(rc) ? send_clear(p, node) : rc;
 }
 
 static int send_to_receiver(struct prober *p, int fd, const struct abi_offer *offer)

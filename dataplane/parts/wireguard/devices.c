@@ -130,7 +130,7 @@ int wireguard_set_peers(struct wireguard_part *self, int which)
 	if (node_needs_encryption(node) || self->rekey.at.step != REKEY_REST)
 		wireguard_want(&node->desired, which, wireguard_port(node, which), &want);
 	wg_diff(&w->peers, &want, &set, &del);
-	int rc = want.len ? begin(self, w) : 0;
+	int rc = want.len || node->pairs.count ? begin(self, w) : 0;
 	for (size_t i = 0; i < set.len && !rc; i++)
 		rc = wg_control_set_peer(&w->control, &set.data[i]);
 	for (size_t i = 0; i < del.len && !rc; i++)
