@@ -128,6 +128,16 @@ def test_refused_or_unknown(cloud: EC2, faults: list[str], rc: int) -> None:
     assert len(cloud.instances()) == (rc == UNKNOWN)
 
 
+def test_the_users_error_format_does_not_count(cloud: EC2) -> None:
+    """Debian 12's aws has no such setting, so the wrapper also records what it gets."""
+    wrapper = cloud.home / "bin/aws"
+    wrapper.write_text(wrapper.read_text().replace("exec ", f'echo "$AWS_CLI_ERROR_FORMAT" >{cloud.home}/format\nexec '))
+    cloud.env["AWS_CLI_ERROR_FORMAT"] = "json"
+    cloud.faults["DescribeInstances"] = ["RequestLimitExceeded"]
+    assert cloud.call("list") == {"Machines": []}
+    assert (cloud.home / "format").read_text() == "legacy\n"
+
+
 def test_a_list_is_whole_or_an_error(cloud: EC2) -> None:
     ids = {launch_by_hand(cloud, "mesh.cluster") for _ in range(7)}
     cloud.faults["DescribeInstances"] = [PASS, "UnauthorizedOperation", PASS, "RequestLimitExceeded"]

@@ -21,6 +21,8 @@ LOST='\((InternalError|InternalFailure|ServiceUnavailable|Unavailable|5[0-9][0-9
 REFUSALS='\(([A-Za-z]*LimitExceeded|(Insufficient|Invalid|Unsupported)[A-Za-z.]*|UnauthorizedOperation|AuthFailure|Blocked|OptInRequired|PendingVerification)\)'
 # If aws repeated a request itself, a refusal could hide an earlier try that has launched the instance.
 export AWS_MAX_ATTEMPTS=1 AWS_PAGER='' AWS_CLI_AUTO_PROMPT=off
+# The patterns above need "(CODE)", which the user's cli_error_format may take away. An older aws would refuse the flag.
+export AWS_CLI_ERROR_FORMAT=legacy
 
 # The aws of Debian 12 does not read AWS_ENDPOINT_URL.
 try_ec2() { attempt aws --output json --region "$region" ${AWS_ENDPOINT_URL:+--endpoint-url "$AWS_ENDPOINT_URL"} ec2 "$@"; }
