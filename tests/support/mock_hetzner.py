@@ -14,7 +14,7 @@ from machines import Machine
 
 Object = dict[str, Any]
 STATUS = {"unauthorized": 401, "forbidden": 403, "resource_limit_exceeded": 403, "not_found": 404, "uniqueness_error": 409,
-          "resource_unavailable": 412, "protected": 423, "locked": 423, "rate_limit_exceeded": 429, "server_error": 500}
+          "resource_unavailable": 412, "protected": 423, "locked": 423, "rate_limit_exceeded": 429, "server_error": 500, "bad_gateway": 502}
 PROJECT = ["servers", "primary_ips", "networks", "firewalls", "ssh_keys"]
 
 

@@ -15,7 +15,7 @@ PRIVATE_RANGE=172.16.0.0/16
 PAGE_SIZE=50
 # An error ends with "(CODE)", or with "(CODE, ID)" in later versions.
 BUSY='\((rate_limit_exceeded|locked|conflict)[,)]'
-LOST='\((service_error|server_error|timeout|unavailable)[,)]|status code 5|EOF|dial tcp|connection reset|handshake timeout'
+LOST='\((service_error|server_error|bad_gateway|timeout|unavailable)[,)]|status code 5|EOF|dial tcp|connection reset|handshake timeout'
 REFUSALS='\((resource_limit_exceeded|resource_unavailable|placement_error|no_subnet_available|invalid_input|invalid_server_type|forbidden|token_readonly|maintenance)[,)]'
 unset HCLOUD_DEBUG HCLOUD_QUIET # both change the output
 

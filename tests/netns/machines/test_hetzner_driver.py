@@ -63,7 +63,7 @@ def test_a_list_is_whole_or_an_error(cloud: Hetzner) -> None:
     for k in range(60):
         cloud.add("servers", name=f"s{k}", labels=OURS, status="running")
     cloud.after_list = [lambda: cloud.servers.pop(0)]
-    cloud.faults["GET /servers"] = [PASS, PASS, "rate_limit_exceeded"]
+    cloud.faults["GET /servers"] = [PASS, PASS, "rate_limit_exceeded", "bad_gateway"]
     assert [m["ID"] for m in cloud.call("list")["Machines"]] == [str(s["id"]) for s in cloud.servers]
     cloud.faults["GET /servers"] = [PASS, "forbidden"]
     assert "forbidden" in cloud.call("list", rc=REFUSED)
@@ -132,6 +132,12 @@ def test_an_error_after_the_request_is_no_refusal(cloud: Hetzner) -> None:
     cloud.lag, cloud.action_error = 0, "resource_unavailable"
     assert "resource_unavailable" in cloud.create("b", rc=UNKNOWN)
     assert [m["Name"] for m in cloud.call("list")["Machines"]] == ["a", "b"]
+
+
+@long
+def test_a_bad_gateway_may_hide_a_server(cloud: Hetzner) -> None:
+    cloud.faults["POST /servers"] = ["bad_gateway", "resource_limit_exceeded"]
+    assert "resource_limit_exceeded" in cloud.create("a", rc=UNKNOWN)
 
 
 def test_a_repeat_finishes_the_actions_that_failed(cloud: Hetzner) -> None:
