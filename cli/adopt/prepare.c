@@ -24,6 +24,7 @@ static void assess(struct host *h)
 	JSON_CLEAN no_nodes = json_object();
 	const struct wanted w = { .release = a->fleet.release,
 		                  .keep_firewall = flag_bool(a->c, "keep-firewall"),
+		                  .data_path_port = a->fleet.data_path_port,
 		                  .nodes = no_nodes,
 		                  .offset = m->ahead - first->ahead,
 		                  .error = m->error + first->error };
@@ -46,6 +47,7 @@ int prepare_plan(struct adoption *a, struct mesh_err *err)
 {
 	int rc = hosts_each(a, check, err) ?: observe_swarm(a, true, err);
 
+	a->fleet.data_path_port = (unsigned)ji(a->survey, "Swarm.DataPathPort");
 	for (size_t i = 0; !rc && i < a->hosts.len; i++)
 		assess(a->hosts.data[i]);
 	if (rc || json_array_size(jo(a->plan, "Errors")))

@@ -3,7 +3,7 @@
 # What `meshctl machine add` asks a machine, in one run over ssh. Prints facts, "name value" a line, and changes nothing.
 #   managers     addresses of the cluster's managers, "10.0.0.1:2377 ..."
 #   login        [set by ssh] user, and both addresses of the connection
-# cli/machine/facts.c reads and judges them.
+# cli/machine/facts.c reads and judges them. firewall.sh precedes this script.
 managers=${managers:-}
 have() { command -v "$1" >/dev/null 2>&1; }
 now() { echo "$1 $(date +%s.%N)"; }
@@ -43,9 +43,9 @@ for m in $managers; do
 done
 
 if have ufw && ufw status 2>/dev/null | grep -q '^Status: active'; then
-	echo "firewall ufw $(ufw status | grep -qE '^mesh +ALLOW' && echo open)"
+	echo "firewall ufw $(ufw_open_ports)"
 elif have firewall-cmd && [ "$(firewall-cmd --state 2>/dev/null)" = running ]; then
-	echo "firewall firewalld $(firewall-cmd --query-service=mesh >/dev/null 2>&1 && echo open)"
+	echo "firewall firewalld $(firewalld_open_ports)"
 elif have nft && nft list chains 2>/dev/null | grep -q 'hook input .*policy drop'; then
 	echo "firewall nftables"
 fi

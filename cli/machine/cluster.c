@@ -38,6 +38,11 @@ size_t cluster_managers(const struct cluster *cl)
 	return count;
 }
 
+unsigned cluster_data_path_port(const struct cluster *cl)
+{
+	return (unsigned)ji(cl->info, "Swarm.Cluster.DataPathPort");
+}
+
 void clock_between(int64_t t0, int64_t t1, int64_t first, int64_t last, int64_t *ahead, int64_t *error)
 {
 	int64_t most = first - t0, least = last - t1; /* it was read after t0 and before t1 */

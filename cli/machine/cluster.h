@@ -39,6 +39,7 @@ bool cluster_is_chosen(const struct cli *c);
 void cluster_close(struct cluster *cl);
 const json_t *cluster_node(const struct cluster *cl, const char *id); /* borrowed; NULL: none */
 size_t cluster_managers(const struct cluster *cl);
+unsigned cluster_data_path_port(const struct cluster *cl); /* 0 without a cluster */
 /* 0: a worker, 1: a manager, 2: the leader. */
 int node_rank(const json_t *node);
 /* Reads both clocks: the other one, asked between the times t0 and t1 here, said first and last. */

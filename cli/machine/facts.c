@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/net/cidr.h"
+#include "base/core/buf.h"
 #include "base/core/mem.h"
 #include "cli/core/api.h"
 #include "cli/core/units.h"
@@ -19,7 +20,7 @@
 #define DISK_MIN_KB (300 << 10)
 #define DISK_LOW_KB (3 << 20)
 #define OLDEST_PEER "0.5.0" /* Later releases work with no node that is older. */
-#define PORTS "2377/tcp, 4789/tcp, 7946/tcp, 4789/udp, 4790/udp, 4792/udp and 4793/udp"
+#define PROFILE_PORT 4789   /* The package's profile for ufw and firewalld has the ports of this data path port. */
 
 /* ---- reading ------------------------------------------------------------------------------------- */
 
@@ -241,21 +242,73 @@ static bool assess_others(const json_t *f, json_t *out)
 	return true;
 }
 
+/* These follow from the data path port: VXLAN, WireGuard, NAT traversal, and WireGuard while keys are renewed. */
+static const unsigned udp_offsets[] = { 0, 1, 3, 4 };
+
+static unsigned data_path_port(const struct wanted *w)
+{
+	return w->data_path_port ?: PROFILE_PORT;
+}
+
+static char *tunnel_ports_format(unsigned port, const char *separator)
+{
+	struct buf text = { 0 };
+
+	buf_printf(&text, "%u/tcp", port);
+	for (size_t i = 0; i < ARRAY_SIZE(udp_offsets); i++)
+		buf_printf(&text, "%s%u/udp", separator, port + udp_offsets[i]);
+	return buf_take_str(&text);
+}
+
+char *facts_extra_ports(unsigned port)
+{
+	if (!port || port == PROFILE_PORT)
+		return xstrdup("");
+	return tunnel_ports_format(port, " ");
+}
+
+/* The fact is "ufw 4789,4790": the firewall, and the UDP ports that our profiles open in it. */
+static const char *open_ports(const json_t *f)
+{
+	const char *space = strchr(js(f, "firewall"), ' ');
+
+	return space ? space + 1 : "";
+}
+
+static bool has_open_ports(const json_t *f, const struct wanted *w)
+{
+	CLEAN_FREE char *open = xasprintf(",%s,", open_ports(f));
+
+	for (size_t i = 0; i < ARRAY_SIZE(udp_offsets); i++) {
+		CLEAN_FREE char *port = xasprintf(",%u,", data_path_port(w) + udp_offsets[i]);
+		if (!strstr(open, port))
+			return false;
+	}
+	return true;
+}
+
+bool facts_firewall_is_outdated(const json_t *facts, const struct wanted *w)
+{
+	return *open_ports(facts) && !has_open_ports(facts, w);
+}
+
 static void assess_firewall(const json_t *f, const struct wanted *w, json_t *out)
 {
-	char name[FACT_WORD], open[FACT_WORD];
-	static const char mend[] = "let " PORTS " in from the other machines";
+	char name[FACT_WORD];
 
 	facts_word(js(f, "firewall"), 0, name);
-	facts_word(js(f, "firewall"), 1, open);
-	if (!*name || *open)
+	if (!*name || has_open_ports(f, w))
 		return;
+
+	CLEAN_FREE char *tunnels = tunnel_ports_format(data_path_port(w), ", ");
+	CLEAN_FREE char *ports = xasprintf("2377/tcp, 7946/tcp, %s", tunnels);
+	CLEAN_FREE char *mend = xasprintf("let %s in from the other machines", ports);
 	if (!strcmp(name, "nftables"))
 		add(out, "warning", "firewall", mend, "rules of nftables or iptables drop what they do not name");
 	else if (w->keep_firewall)
 		add(out, "warning", "firewall", mend, "%s is active", name);
 	else
-		add(out, "ok", "firewall", NULL, "%s is active: " PORTS " will be opened", name);
+		add(out, "ok", "firewall", NULL, "%s is active: %s will be opened", name, ports);
 }
 
 static bool assess_reach(const json_t *f, json_t *out)
@@ -417,15 +470,15 @@ int facts_assess_peers(const json_t *nodes, const char *own, const char *release
 
 unsigned facts_work(const json_t *facts, const struct wanted *w)
 {
-	char firewall[FACT_WORD], open[FACT_WORD], state[FACT_WORD];
+	char firewall[FACT_WORD], state[FACT_WORD];
 	unsigned work = 0;
 
 	facts_word(js(facts, "firewall"), 0, firewall);
-	facts_word(js(facts, "firewall"), 1, open);
 	facts_word(js(facts, "node"), 0, state);
 	if (!*js(facts, "release") || release_cmp(facts, w) < 0)
 		work |= WORK_INSTALL;
-	if ((!strcmp(firewall, "ufw") || !strcmp(firewall, "firewalld")) && !*open && !w->keep_firewall)
+	if ((!strcmp(firewall, "ufw") || !strcmp(firewall, "firewalld")) && !has_open_ports(facts, w) &&
+	    !w->keep_firewall)
 		work |= WORK_FIREWALL;
 	if (!is_member(facts, w) && (w->nodes || !*state || !strcmp(state, "inactive")))
 		work |= WORK_JOIN;

@@ -25,13 +25,14 @@ const char *facts_word(const char *fact, int k, char out[FACT_WORD]);
 
 /* What a machine is measured against. */
 struct wanted {
-	const char *release;    /* of this meshctl */
-	bool manager;           /* it will be one */
-	bool keep_firewall;     /* the firewall is left alone */
-	const json_t *names;    /* host names that are taken: {"n1":"id of the node"} */
-	const json_t *nodes;    /* nodes of the cluster: {"id":...}; NULL: there is none yet */
-	const json_t *networks; /* of the cluster, as GET /networks has them; may be NULL */
-	int64_t offset, error;  /* its clock is ahead of the cluster's by offset +- error */
+	const char *release;     /* of this meshctl */
+	bool manager;            /* it will be one */
+	bool keep_firewall;      /* the firewall is left alone */
+	unsigned data_path_port; /* of the cluster; 0: the default */
+	const json_t *names;     /* host names that are taken: {"n1":"id of the node"} */
+	const json_t *nodes;     /* nodes of the cluster: {"id":...}; NULL: there is none yet */
+	const json_t *networks;  /* of the cluster, as GET /networks has them; may be NULL */
+	int64_t offset, error;   /* its clock is ahead of the cluster's by offset +- error */
 };
 /* Appends {"Severity","Check","Text","Mend"} for each finding. Returns false when one is an error. */
 bool facts_assess(const json_t *facts, const struct wanted *w, json_t *findings);
@@ -60,5 +61,9 @@ enum work {
 };
 /* What is left to do, as a set of enum work. */
 unsigned facts_work(const json_t *facts, const struct wanted *w);
+/* Whether ufw or firewalld has the cluster's profile, but not all ports that the cluster needs. */
+bool facts_firewall_is_outdated(const json_t *facts, const struct wanted *w);
+/* The ports of a data path port, as "5000/tcp 5000/udp ...", or "" if the package's profile has them. The caller frees it. */
+char *facts_extra_ports(unsigned port);
 /* The address that other nodes shall use: the one that reaches the managers or, without any, ssh. "": the daemon chooses. */
 const char *facts_address(const json_t *facts, char out[FACT_WORD]);

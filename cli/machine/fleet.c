@@ -246,8 +246,11 @@ static int install(struct machine *m, const char *package, struct mesh_err *err)
 		shell_set(&settings, "size", size);
 		shell_set(&settings, "kind", package_is_deb(package) ? "deb" : "tar");
 	}
-	if (m->work & WORK_FIREWALL)
+	if (m->work & WORK_FIREWALL) {
+		CLEAN_FREE char *tunnels = facts_extra_ports(m->fleet->data_path_port);
 		shell_set(&settings, "firewall", facts_word(js(m->facts, "firewall"), 0, firewall));
+		shell_set(&settings, "tunnels", tunnels);
+	}
 	if (!m->node)
 		shell_set(&settings, "new", "yes");
 

@@ -43,6 +43,7 @@ struct fleet {
 	const char *availability; /* NULL: active */
 	json_t *managers;         /* their addresses */
 	const char *release;
+	unsigned data_path_port; /* 0: the default */
 	/* These may be NULL. */
 	json_t *swarm_labels; /* of a new cluster */
 	void (*joined)(struct machine *m, const struct cluster *cl);

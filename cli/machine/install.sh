@@ -4,12 +4,13 @@
 #   size       bytes of the package; 0: only start what is installed
 #   kind       deb, or tar (the archive with install.sh)
 #   firewall   ufw, firewalld, or empty: leave it alone
+#   tunnels    the ports of a data path port other than 4789, for firewall.sh, which precedes this script
 #   new        yes: the machine is no node yet, and also gets the programs that names and the firewall need
 #   login      [set by ssh] the user, who may then use the daemon
 # It goes on to its end when the connection breaks.
 set -u
 trap '' HUP PIPE
-size=${size:-0} kind=${kind:-deb} firewall=${firewall:-} new=${new:-} login=${login:-root}
+size=${size:-0} kind=${kind:-deb} firewall=${firewall:-} tunnels=${tunnels:-} new=${new:-} login=${login:-root}
 dir=/var/cache/mesh-install log=/var/cache/mesh-install/log
 fail() {
 	echo "$*" >&2
@@ -75,13 +76,8 @@ fi
 user=${login%% *}
 [ "$user" = root ] || ! getent group mesh >/dev/null || usermod -aG mesh "$user"
 case $firewall in
-ufw) ufw allow mesh >/dev/null || fail "ufw allow mesh failed" ;;
-firewalld)
-	firewall-cmd -q --reload # it must know the new service
-	{ firewall-cmd -q --permanent --add-service=mesh && firewall-cmd -q --permanent --zone=trusted --change-interface=mesh+ &&
-		firewall-cmd -q --permanent --zone=trusted --change-interface=natmesh &&
-		firewall-cmd -q --reload; } || fail "firewall-cmd failed"
-	;;
+ufw) ufw_open "$tunnels" >/dev/null || fail "ufw does not open the cluster's ports" ;;
+firewalld) firewalld_open "$tunnels" || fail "firewalld does not open the cluster's ports" ;;
 esac
 i=0
 until DOCKER_CONTEXT=default timeout 10 meshctl version >/dev/null 2>&1; do

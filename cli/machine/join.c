@@ -88,6 +88,7 @@ static void assess(struct fleet *f, const struct cluster *cl, bool keep_firewall
 		struct wanted w = { .release = f->release,
 			            .manager = m->manager,
 			            .keep_firewall = keep_firewall,
+			            .data_path_port = f->data_path_port,
 			            .names = names,
 			            .nodes = ids,
 			            .networks = cl->networks,
@@ -131,6 +132,7 @@ void join_check(struct fleet *f, struct cluster *cl, bool keep_firewall)
 	if (cl->c) /* a machine may have become a node meanwhile; without an answer the earlier list stays */
 		(void)cluster_refresh(cl, &ignored);
 	look_for_cluster(f, cl);
+	f->data_path_port = cluster_data_path_port(cl);
 	assess(f, cl, keep_firewall);
 }
 

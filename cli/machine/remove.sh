@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Removes meshd from a machine that has left its cluster.
+# Removes meshd from a machine that has left its cluster. firewall.sh precedes this script.
 #   purge   yes: also containers, images, volumes and settings
 set -u
 trap '' HUP PIPE
@@ -10,12 +10,11 @@ fail() {
 	echo "$*" >&2
 	exit 1
 }
-if command -v ufw >/dev/null && ufw status | grep -qE '^mesh +ALLOW'; then
-	ufw delete allow mesh >/dev/null
+if command -v ufw >/dev/null; then
+	ufw_close >/dev/null
 fi
 if command -v firewall-cmd >/dev/null && firewall-cmd -q --state; then
-	firewall-cmd -q --permanent --remove-service=mesh
-	firewall-cmd -q --reload
+	firewalld_close
 fi
 installed=/usr/local/libexec/mesh/install.sh
 if dpkg-query -W meshd >/dev/null 2>&1; then

@@ -2,12 +2,15 @@
 #include "cli/machine/scripts.h"
 
 const char script_check[] = {
+#embed "firewall.sh" suffix(, )
 #embed "check.sh" suffix(, 0)
 };
 const char script_install[] = {
+#embed "firewall.sh" suffix(, )
 #embed "install.sh" suffix(, 0)
 };
 const char script_remove[] = {
+#embed "firewall.sh" suffix(, )
 #embed "remove.sh" suffix(, 0)
 };
 const char script_pack[] = {

@@ -140,8 +140,11 @@ static void plan_network(const json_t *survey, json_t *n, json_t *plan)
 	}
 	if (jb(n, "Ingress") && serves_ipv6(survey)) /* in meshd this decides for all published ports */
 		jset(body, "EnableIPv6", json_true());
-	if (jo(body, "Options.encrypted"))
-		plan_note(plan, "network %s is encrypted: open 4790/udp and 4793/udp between the machines first", name);
+	if (jo(body, "Options.encrypted")) {
+		long long port = ji(survey, "Swarm.DataPathPort") ?: 4789;
+		plan_note(plan, "network %s is encrypted: open %lld/udp and %lld/udp between the machines first", name,
+		          port + 1, port + 4);
+	}
 	/* A network without a subnet comes last, so it cannot take that of another. */
 	json_t *all = jarray(plan, "Networks");
 	json_array_insert_new(all, jo(body, "IPAM") ? 0 : json_array_size(all), body);

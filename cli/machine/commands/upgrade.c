@@ -147,7 +147,12 @@ static int upgrade_one(struct machine *m, struct cluster *cl, bool force, struct
 	if (!force && by > 0)
 		return mesh_fail(err, MESH_E_VERSION, "it has meshd %s, which is newer than %s (--force installs that)",
 		                 js(m->facts, "release"), m->fleet->release);
+
 	m->work = WORK_INSTALL;
+	if (facts_firewall_is_outdated(m->facts, &(struct wanted){ .data_path_port = m->fleet->data_path_port })) {
+		machine_say(m, "the cluster's rule in the firewall lacks ports, which will be opened");
+		m->work |= WORK_FIREWALL;
+	}
 	int rc = machine_install(m, err);
 	if (!rc)
 		rc = await_upgraded(m, cl, err);
@@ -172,6 +177,7 @@ static int run_upgrade(struct cli *c, struct mesh_err *err)
 	if (!rc && !cl.c)
 		rc = mesh_fail(err, MESH_E_NOT_FOUND, "no machine was added from here, and no daemon answers at %s",
 		               c->host);
+	f.data_path_port = cluster_data_path_port(&cl);
 	if (!rc)
 		rc = choose(c, &cl, &f, err);
 	if (!rc)

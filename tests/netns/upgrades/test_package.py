@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from firewalls import download_firewalls
 from meshlab import BUILD, ROOT, SUPPORT
 
 
@@ -28,15 +29,7 @@ def built(deb):
 
 @pytest.fixture(scope="module")
 def firewalls():
-    """A directory with the packages that ufw and firewalld need here. The walk installs them in its copy of the machine only."""
-    path = f"{BUILD}/deb/firewalls"
-    os.makedirs(f"{path}/partial", exist_ok=True)
-    subprocess.run(["apt-get", "install", "-y", "--download-only", "--no-install-recommends", "-o", f"Dir::Cache::archives={path}", "ufw", "firewalld"],
-                   capture_output=True)
-    shutil.rmtree(f"{path}/partial")
-    if os.path.exists(f"{path}/lock"):
-        os.unlink(f"{path}/lock")
-    return path
+    return download_firewalls(f"{BUILD}/deb/firewalls")
 
 
 def test_the_package_has_the_manual(deb: str, tmp_path: Path) -> None:

@@ -85,6 +85,7 @@ static void findings(void **)
 			    joins = { .release = "1.2", .nodes = nodes, .networks = networks },
 			    leads = { .release = "1.2", .manager = true },
 			    keeps = { .release = "1.2", .keep_firewall = true },
+			    moved = { .release = "1.2", .data_path_port = 5000 },
 			    named = { .release = "1.2", .names = names };
 	static const struct wanted clocks[] = {
 		{ .release = "1.2", .offset = 2 * NS_PER_SEC, .error = NS_PER_SEC * 2 },
@@ -111,7 +112,11 @@ static void findings(void **)
 		{ "docker running\n", &fresh, "5" },
 		{ "docker swarm\ndocker running\n", &fresh, "docker error, 5" },
 		{ "firewall ufw \n", &fresh, "7" },
-		{ "firewall ufw open\n", &fresh, "5" },
+		{ "firewall ufw 4789,4790,4792,4793\n", &fresh, "5" },
+		{ "firewall ufw 4789,4790\n", &fresh, "7" },
+		{ "firewall ufw 4789,4790,4792,4793\n", &moved, "7" },
+		{ "firewall firewalld 4789,4790,4792,4793,5000,5001,5003,5004\n", &moved, "5" },
+		{ "firewall firewalld 5000,15001,5003,5004\n", &moved, "7" },
 		{ "firewall firewalld \n", &keeps, "firewall warning, 5" },
 		{ "firewall nftables\n", &fresh, "firewall warning, 5" },
 		{ "release 1.1\nnode inactive \n", &fresh, "5" },
@@ -133,6 +138,30 @@ static void findings(void **)
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(t); i++)
 		judged(t[i].more, t[i].w, t[i].expected);
+}
+
+static void ports_follow_the_data_path_port(void **)
+{
+	const struct wanted usual = { .release = "1.2" }, moved = { .release = "1.2", .data_path_port = 5000 };
+	JSON_CLEAN by_hand = facts_of("firewall nftables\n");
+	JSON_CLEAN closed = facts_of("firewall ufw \n");
+	JSON_CLEAN opened = facts_of("firewall ufw 4789,4790,4792,4793\n");
+	JSON_CLEAN found = json_array();
+	CLEAN_FREE char *none = facts_extra_ports(4789);
+	CLEAN_FREE char *extra = facts_extra_ports(5000);
+
+	assert_string_equal(none, "");
+	assert_string_equal(extra, "5000/tcp 5000/udp 5001/udp 5003/udp 5004/udp");
+
+	assess_firewall(by_hand, &moved, found);
+	assert_string_equal(
+		js(json_array_get(found, 0), "Mend"),
+		"let 2377/tcp, 7946/tcp, 5000/tcp, 5000/udp, 5001/udp, 5003/udp, 5004/udp in from the other machines");
+
+	assert_true(facts_firewall_is_outdated(opened, &moved));
+	assert_false(facts_firewall_is_outdated(opened, &usual));
+	assert_false(facts_firewall_is_outdated(closed, &moved));
+	assert_false(facts_firewall_is_outdated(by_hand, &moved));
 }
 
 static void addresses(void **)
@@ -346,6 +375,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(answers),
 		cmocka_unit_test(findings),
+		cmocka_unit_test(ports_follow_the_data_path_port),
 		cmocka_unit_test(addresses),
 		cmocka_unit_test(drivers),
 		cmocka_unit_test(no_release_is_skipped_beside_older_nodes),
