@@ -53,6 +53,7 @@
 	X(VXLAN, CLEAR)                                                                                                \
 	X(VXLAN, ALLOW_FROM)                                                                                           \
 	X(VXLAN, DEFAULT_DENY)                                                                                         \
+	X(TO_VXLAN, CLEAR)                                                                                             \
 	X(WIREGUARD, MALFORMED)                                                                                        \
 	X(WIREGUARD, ALLOW_FROM)                                                                                       \
 	X(TASK, MALFORMED)                                                                                             \

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Frames that the prober reads at the VXLAN device. */
+/* Frames that the prober reads at the VXLAN device. Also the file with the steps of pairs. */
 #include <stdint.h>
 
+#include "dataplane/parts/pairs/steps_file.h"
 #include "dataplane/probe/probe.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
@@ -13,5 +14,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	struct probe_arrival arrival;
 	(void)probe_parse(p, n, &self, &token);
 	(void)probe_parse_arrival(p, n, &self, &arrival);
+
+	struct map steps = { 0 };
+	steps_file_parse((const char *)p, n, &steps);
+	map_fini_with(&steps, free);
 	return 0;
 }

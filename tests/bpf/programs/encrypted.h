@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Encrypted networks: what may be sent and taken, and by which device. up0 stands for the WireGuard device. */
+/* Encrypted networks and pairs of nodes: what may be sent and taken, and by which device. up0 stands for the WireGuard device. */
 #pragma once
 
 #include "tests/bpf/programs/node.h"
@@ -179,11 +179,86 @@ static void encrypted_network(void)
 	set_how(BY_XDP); /* as other tests leave it */
 }
 
+/* ---- pairs of nodes ---- */
+
+static void set_way_to_n2(bool send_encrypted, bool refuse_clear)
+{
+	const struct ip_addr n2 = ip_of(N2);
+	const struct ebpf_route route = { .ifindex = devs[UP0],
+		                          .next_hop = n2,
+		                          .mtu = 1500,
+		                          .send_encrypted = send_encrypted,
+		                          .refuse_clear = refuse_clear };
+
+	OK(ebpf_set_node(e, &n2, &route, &err));
+	ebpf_check_encryption(e);
+	assert_int_equal(e->runtime->encrypts, send_encrypted);
+}
+
+/* Without a WireGuard device, a packet that is not dropped has left in clear. */
+static void encrypted_pair(void)
+{
+	static const struct pk dialled = { C(8082), .proto = TCP, .tcp = SYN },
+			       answer = { ANSWER_OF(8082), .proto = TCP, .tcp = SYN | ACK };
+
+	FOR_EACH_WAY
+	{
+		enum ebpf_prog clear = own_tunnel ? PROG_UPLINK : PROG_VXLAN;
+		enum dev dev = own_tunnel ? UP0 : VX;
+
+		set_way_to_n2(true, false);
+		expect("a client's packet does not go in clear", PROG_UPLINK, UP0, &dialled, 0, DROPS_AS(CLEAR));
+		expect("an answer in clear, while the pair switches", clear, dev, &answer, INGRESS_VNI, TC_ACT_REDIRECT,
+		       0);
+		set_way_to_n2(true, true);
+		expect("an answer in clear", clear, dev, &answer, INGRESS_VNI, DROPS_AS(CLEAR));
+		expect("an encrypted answer", PROG_WIREGUARD, UP0, &answer, INGRESS_VNI, TC_ACT_REDIRECT, 0);
+		expect("mesh.egress in clear", PROG_VXLAN, VX, &answer, ABI_EGRESS_VNI, DROPS_AS(CLEAR));
+		set_way_to_n2(false, false);
+		expect("an answer in clear again", clear, dev, &answer, INGRESS_VNI, TC_ACT_REDIRECT, 0);
+	}
+}
+
+/* Returns the verdict of a program at an egress, for a packet to N2 with this mark. */
+static int verdict_at_egress(enum ebpf_prog p, uint32_t mark)
+{
+	static const struct pk datagram = {
+		.smac = S1_MAC, .dmac = S2_MAC, .src = N1, .dst = N2, .sport = 1, .dport = 2, .proto = UDP
+	};
+	alignas(8) uint8_t mem[2 + 256], out[2 + 512];
+	const struct row r = { .dev = UP0, .vni = mark, .from = N2 };
+	size_t out_len;
+
+	if (p == PROG_TO_VXLAN)
+		return test_run_prog(&r, p, mem + 2, build(&datagram, mem + 2), out + 2, &out_len, NULL);
+	return (int)run_tc(&r, p, mem + 2, build(&datagram, mem + 2), out + 2, &out_len);
+}
+
+static void guards_of_devices(void)
+{
+	assert_int_equal(verdict_at_egress(PROG_TO_VXLAN, ABI_EGRESS_VNI), TC_ACT_UNSPEC);
+	set_way_to_n2(true, false);
+	assert_int_equal(verdict_at_egress(PROG_TO_VXLAN, ABI_EGRESS_VNI), TC_ACT_SHOT);
+	ebpf_set_wireguard(e, devs[UP0]);
+	assert_int_equal(verdict_at_egress(PROG_TO_VXLAN, ABI_EGRESS_VNI), TC_ACT_REDIRECT);
+	assert_int_equal(verdict_at_egress(PROG_TO_VXLAN, ABI_PROBE_VNI), TC_ACT_UNSPEC);
+
+	assert_int_equal(verdict_at_egress(PROG_TO_WIREGUARD, 0), TC_ACT_SHOT);
+	assert_int_equal(verdict_at_egress(PROG_TO_WIREGUARD, ABI_MARK_ENCRYPT), TC_ACT_OK);
+	assert_int_equal(verdict_at_egress(PROG_TO_WIREGUARD, ABI_MARK_IF_ENCRYPTED), TC_ACT_REDIRECT);
+	set_way_to_n2(false, false);
+	assert_int_equal(verdict_at_egress(PROG_TO_WIREGUARD, ABI_MARK_IF_ENCRYPTED), TC_ACT_SHOT);
+	ebpf_set_wireguard(e, 0);
+}
+
 static void encrypted(void **)
 {
 	encrypted_network();
+	encrypted_pair();
+	guards_of_devices();
 	print_message(" IPv6\n");
 	over6 = true;
 	encrypted_network();
+	encrypted_pair();
 	over6 = false;
 }

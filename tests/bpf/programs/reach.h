@@ -5,8 +5,8 @@
 #include "bpf/observe/reach.h"
 #include "tests/bpf/programs/node.h"
 
-static const char *const prog_texts[PROG_MAX] = { "from_uplink", "from_lo",        "from_vxlan",
-	                                          "from_task",   "from_wireguard", "from_xdp" };
+static const char *const prog_texts[PROG_MAX] = { "from_uplink",    "from_lo",  "from_vxlan", "from_task",
+	                                          "from_wireguard", "from_xdp", "to_vxlan",   "to_wireguard" };
 
 static bool reachable(int prog, int reason)
 {
