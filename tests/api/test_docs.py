@@ -91,7 +91,7 @@ def test_every_stack_file_passes_a_dry_run(managers: Lab, tmp_path: Path, reques
             (folder / name).parent.mkdir(parents=True, exist_ok=True)
             (folder / name).write_text(user)
         p = managers.meshctl(1, "stack", "deploy", "--dry-run", "--with-files", "--resolve-image", "never", "-c", folder / "stack.yml", "shop", rc=None)
-        warnings = [line for line in p.stderr.splitlines() if "this kernel has no WireGuard" not in line and not line.startswith("note: ")]
+        warnings = [line for line in p.stderr.splitlines() if "the nft driver cannot" not in line and not line.startswith("note: ")]
         if p.returncode or warnings or "Would create service" not in p.stdout:
             wrong.append(f"{page}:\n{text}{p.stdout}{p.stderr}")
     assert not wrong, "\n".join(wrong)

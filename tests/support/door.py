@@ -21,13 +21,6 @@ TIMEOUT = 10 * SLOW * PATIENCE
 ETH_P_ALL, SO_RCVBUFFORCE = 3, 33
 
 
-def lacks_wireguard(lab: Lab) -> str:
-    """The reason for a skip, or nothing."""
-    lab.driver(3)
-    said = re.findall(r"^Encryption:\t+(.+)$", lab.meshctl(1, "node", "inspect", "--pretty", "n3").stdout, re.M)
-    return "" if said and said[0].startswith("WireGuard") else f"probed for WireGuard: {said}"
-
-
 def tapped(lab: Lab, k: int) -> socket.socket:
     """Receives the frames of node k's link."""
     wire: socket.socket = nshttp.socket_in(f"mesh-{lab.name}-n{k}", socket.AF_PACKET, socket.SOCK_RAW)

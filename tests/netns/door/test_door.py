@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 
 import nshttp
-from door import Door, ask, lacks_wireguard, read_until, tapped
+from door import Door, ask, read_until, tapped
 from meshlab import IMAGE, IMAGE2, MESHD, Lab, wait_for
 
 
@@ -118,8 +118,6 @@ def test_tasks_with_a_policy_let_the_proxies_in(door: Door) -> None:
 
 def test_requests_are_encrypted_between_nodes(door: Door) -> None:
     lab = door.lab
-    if why := lacks_wireguard(lab):
-        pytest.skip(why)
     lab.meshctl(1, "network", "create", "-d", "overlay", "--opt", "encrypted", "safe")
     door.create("shop", *on(3))
     door.create("bank", *on(3), "--network", "safe")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Encrypted networks. Where the kernel has WireGuard: what travels between nodes is captured on their links. Elsewhere: nothing travels.
+"""Encrypted networks. What travels between nodes is captured on their links. Where the kernel lacks WireGuard, the nodes run wireguard-go.
 
     client .10 ──┬── n1 .11 ── tasks
                  ├── n2 .12 ── tasks       a capture at each node's eth0
@@ -84,8 +84,6 @@ else:
 @pytest.mark.parametrize("protocol", ["ipv4", "ipv6"])
 def test_encrypted_network(lab, fresh_lab, protocol):
     """With ipv6, neither the nodes nor the client nor the encrypted network have IPv4."""
-    if not all(encryption(lab, k).startswith("WireGuard") for k in lab.nodes):
-        pytest.skip(f"probed for WireGuard: {encryption(lab, 1)}")
     only6 = ["--ipv6", "--ipv4=false"] if protocol == "ipv6" else []
     lab = fresh_lab(ipv6=True) if only6 else lab
     assert all(encryption(lab, k).startswith("WireGuard") for k in lab.nodes)  # or the first node with a key gets all tasks
@@ -119,8 +117,6 @@ def test_encrypted_network(lab, fresh_lab, protocol):
 
 
 def test_nodes_without_a_task_take_clients_in(lab):
-    if not encryption(lab, 1).startswith("WireGuard"):
-        pytest.skip(f"probed for WireGuard: {encryption(lab, 1)}")
     lab.docker(1, "network", "create", "-d", "overlay", "--opt", "encrypted", "safe")
     at = lab.node_number(lab.create("--name", "one", "--network", "safe", "-p", "8081:8000", IMAGE, timeout=120)[0])
     end = capture(lab, "to-a-port")
@@ -153,8 +149,6 @@ def test_sctp_is_encrypted(network: Network) -> None:
         client.socket(protocol=socket.IPPROTO_SCTP).close()
     except OSError:
         pytest.skip("probed for SCTP: this kernel has none; make check-vm runs this test")
-    if n1.run("ip", "link", "add", "probe", "type", "wireguard", rc=None).returncode:
-        pytest.skip("probed for WireGuard: this kernel has none; make check-vm runs this test")
 
     cluster = network.cluster({n1: "192.0.2.11", n2: "192.0.2.12"})
     cluster.overlay("safe", "--opt", "encrypted")
@@ -184,8 +178,6 @@ def test_sctp_is_encrypted(network: Network) -> None:
 
 def test_doctor_tests_the_keys(lab):
     """While the port is closed at n2, it agrees on keys with nobody, and doctor names the rule. Afterwards all pairs have keys."""
-    if not encryption(lab, 1).startswith("WireGuard"):
-        pytest.skip(f"probed for WireGuard: {encryption(lab, 1)}")
     said = lambda: json.loads(lab.meshctl(1, "doctor", "--full", rc=None).stdout)
     keys = lambda: {p["Encryption"] for r in said()["Reports"] for p in r["Peers"]}
     wait_for(lambda: keys() == {""}, 60, "no keys, for want of an encrypted network")
@@ -205,8 +197,6 @@ def test_doctor_tests_the_keys(lab):
 
 def test_a_new_key_is_learned(lab):
     """A node makes a new device after a reboot, and when somebody deleted it. It has another key, with which all tasks reach each other."""
-    if not encryption(lab, 1).startswith("WireGuard"):
-        pytest.skip(f"probed for WireGuard: {encryption(lab, 1)}")
     lab.docker(1, "network", "create", "-d", "overlay", "--opt", "encrypted", "safe")
     web = {lab.node_number(t): t for t in lab.create("--name", "web", "--network", "safe", "--replicas", "3", IMAGE, n=3, timeout=120)}
 
@@ -252,9 +242,15 @@ while last is None or time.monotonic() < last + 3:
 print(sent, len(came), min(set(range(len(came) + 1)) - came), flush=True)
 """
 
-# All that the kernel says of a WireGuard device, as hexadecimal digits.
+# All that the kernel or wireguard-go says of a device, with keys as hexadecimal digits. The second argument is the node's run directory.
 DEVICE = """
 import socket, struct, sys
+s = socket.socket(socket.AF_UNIX)
+if s.connect_ex(f"{sys.argv[2]}/wireguard/{sys.argv[1]}.sock") == 0:
+    s.sendall(b"get=1\\n\\n")
+    s.shutdown(socket.SHUT_WR)
+    print(s.makefile().read())
+    sys.exit()
 s = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, 16)
 attr = lambda kind, data: struct.pack("HH", 4 + len(data), kind) + data + bytes(-len(data) % 4)
 def ask(family, flags, command, body):
@@ -269,8 +265,6 @@ print(ask(struct.unpack_from("H", family, at + 4)[0], 0x301, 0, attr(2, sys.argv
 def test_new_keys(alone):
     """Both nodes get new keys again and again, and no datagram is lost meanwhile. A node that leaves is forgotten by the device."""
     alone.meshctl(1, "swarm", "init", "--advertise-addr", alone.addr(1))
-    if not encryption(alone, 1).startswith("WireGuard"):
-        pytest.skip(f"probed for WireGuard: {encryption(alone, 1)}")
     token = alone.meshctl(1, "swarm", "join-token", "-q", "worker").stdout.strip()
     alone.meshctl(2, "swarm", "join", "--token", token, f"{alone.addr(1)}:2377")
     alone.docker(1, "network", "create", "-d", "overlay", "--opt", "encrypted", "safe")
@@ -306,7 +300,7 @@ def test_new_keys(alone):
     (sent, came, lost), (sent2, came2, lost2) = [p.stdout.readline().split() for p in running]
     assert (came, came2) == (sent2, sent), f"the first that are lost: {lost}, {lost2}"
     # The key that a node has goes with it.
-    device = lambda: alone.node_exec(1, sys.executable, "-c", DEVICE, "meshwg").stdout
+    device = lambda: alone.node_exec(1, sys.executable, "-c", DEVICE, "meshwg", f"/run/mesh/{alone.name}/n1").stdout
     was = base64.b64decode(key(2)).hex()
     wait_for(lambda: was in device(), 30, "n2's key at n1")
     alone.meshctl(2, "swarm", "leave")
@@ -314,17 +308,16 @@ def test_new_keys(alone):
     wait_for(lambda: was not in device(), 30, "its key to go")
 
 
+@pytest.mark.parametrize("lab", ["nft"], indirect=True)
 def test_a_node_that_cannot_encrypt_gets_no_task(lab):
-    if encryption(lab, 1).startswith("WireGuard"):
-        pytest.skip("probed for a kernel without WireGuard: this one has it")
     lab.docker(1, "network", "create", "-d", "overlay", "--opt", "encrypted", "safe")
     lab.docker(1, "service", "create", "-d", "--name", "web", "--network", "safe", IMAGE)
     ps = lambda: lab.docker(1, "service", "ps", "--no-trunc", "--format", "{{.CurrentState}} {{.Error}}", "web").stdout
     wait_for(lambda: "no encryption of networks on 3 nodes" in ps(), 20, "the reason")
     assert ps().startswith("Pending")
-    wait_for(lambda: all("this kernel has no WireGuard" in encryption(lab, k) for k in lab.nodes), 20, "every node's reason")
+    wait_for(lambda: all("the nft driver cannot" in encryption(lab, k) for k in lab.nodes), 20, "every node's reason")
     said = lab.meshctl(1, "network", "create", "-d", "overlay", "--opt", "encrypted", "safe2").stderr
-    assert "no node can encrypt, so tasks on this network will wait" in said and "this kernel has no WireGuard" in said
+    assert "no node can encrypt, so tasks on this network will wait" in said and "the nft driver cannot" in said
 
 
 def test_every_network_of_a_swarm(alone):

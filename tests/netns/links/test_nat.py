@@ -189,8 +189,6 @@ def test_a_relay_with_the_nft_driver(network: Network) -> None:
 
 
 def test_encrypted_network_through_nat(network: Network) -> None:
-    if network.machine("probe").run("ip", "link", "add", "wg0", "type", "wireguard", rc=None).returncode:
-        pytest.skip("probed for WireGuard: this kernel has none")
     homes = build_homes(network, dict.fromkeys(["n1", "a1", "c1"], "ebpf"), "--opt", "encrypted")
     # Of the packets through the NAT device, none has VXLAN's port inside and the VNI of an encrypted network.
     for g in homes.routers.values():

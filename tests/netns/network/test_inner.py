@@ -17,7 +17,7 @@ from pathlib import Path
 import nshttp
 import pytest
 import subscribers
-from door import Door, ask, lacks_wireguard, read_until, tapped
+from door import Door, ask, read_until, tapped
 from inner import Inner, hostname
 from meshlab import IMAGE, SUPPORT, Lab, wait_for
 
@@ -154,8 +154,6 @@ def test_a_websocket_outlasts_a_reload_a_restart_and_a_new_firewall(inner: Inner
 
 def test_requests_are_encrypted_between_tasks(door: Door) -> None:
     lab = door.lab
-    if why := lacks_wireguard(lab):
-        pytest.skip(why)
     door.create("shop", "--constraint", "node.hostname==n3")
     inner = Inner(door, "--opt", "encrypted")
     inner.service("bank", "--constraint", "node.hostname==n3")
