@@ -55,12 +55,14 @@ install_tar() {
 # The package only recommends these, and some images tell apt to skip that. A node works without them, so a failure is a warning.
 install_recommended() {
 	lacking=""
-	for pair in haproxy:haproxy uacme:uacme nft:nftables; do
+	pairs="haproxy:haproxy uacme:uacme nft:nftables"
+	[ -d /sys/module/wireguard ] || PATH=$PATH:/usr/sbin modprobe -qn wireguard 2>/dev/null || pairs="$pairs wireguard-go:wireguard-go"
+	for pair in $pairs; do
 		! PATH=$PATH:/usr/sbin command -v "${pair%:*}" >/dev/null || continue
 		if command -v apt-get; then apt_install "${pair#*:}"; else dnf -y -q install "${pair#*:}"; fi >/dev/null 2>&1 </dev/null ||
 			lacking="$lacking ${pair#*:}"
 	done
-	[ -z "$lacking" ] || echo "warning: install these packages by hand, for names and the firewall:$lacking"
+	[ -z "$lacking" ] || echo "warning: install these packages by hand, for names, the firewall and encryption:$lacking"
 }
 
 if [ "$size" -gt 0 ]; then

@@ -198,10 +198,11 @@ static void itself(struct survey *sv, const struct doctor_node *d)
 		            "let the program listen there, on all addresses; or do not publish the port",
 		            "published port of %s", d->silent.v[i]);
 	if (d->clear_why)
-		finding_add(sv->out, FINDING_WARNING, FOUND_ENCRYPT, d->hostname,
-		            "a kernel with WireGuard, and the eBPF driver; until then tasks of encrypted networks run "
-		            "elsewhere",
-		            "it cannot encrypt: %s", d->clear_why);
+		finding_add(
+			sv->out, FINDING_WARNING, FOUND_ENCRYPT, d->hostname,
+			"the eBPF driver, and a kernel with WireGuard or the package wireguard-go; until then tasks "
+			"of encrypted networks run elsewhere",
+			"it cannot encrypt: %s", d->clear_why);
 	if (d->keys_wait && first_waiting(sv) == d)
 		renewal(sv, d);
 	subnets_of(sv, d);

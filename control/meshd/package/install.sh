@@ -66,6 +66,8 @@ command -v crun >/dev/null || missing="$missing crun"
 [ -e /usr/share/containers/seccomp.json ] || missing="$missing containers-common" # its filter of system calls
 command -v mount >/dev/null || missing="$missing mount"
 command -v haproxy >/dev/null || missing="$missing haproxy (for services with names)"
+[ -d /sys/module/wireguard ] || modprobe -qn wireguard 2>/dev/null || command -v wireguard-go >/dev/null ||
+	missing="$missing wireguard-go (for encryption: this kernel has no WireGuard)"
 command -v xz >/dev/null || missing="$missing xz-utils (for archives in xz)"
 command -v bzip2 >/dev/null || missing="$missing bzip2 (for archives in bzip2)"
 libraries=$(ldd "$PREFIX/bin/meshd" "$PREFIX/bin/meshctl" "$PREFIX/libexec/mesh/mesh-registry" 2>&1 | sed -n 's/^[[:space:]]*\(.*not found.*\)/  \1/p' | sort -u)
