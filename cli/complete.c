@@ -155,7 +155,8 @@ int complete_words(struct cli *c, int argc, char **argv)
 		}
 		if (argv[i][0] == '-') {
 			const struct flag *f = strchr(argv[i], '=') ? NULL : flag_of(cmd, argv[i]);
-			want = f && f->type != F_BOOL ? f : NULL;
+			bool offers_words = f && f->comp && i + 2 == argc && last[0] != '-';
+			want = f && (f->type != F_BOOL || offers_words) ? f : NULL;
 		} else if (cmd->subs && strcmp(argv[i], "help")) {
 			const struct command *sub = command_find(cmd, argv[i]);
 			if (!sub)

@@ -113,6 +113,13 @@ static ssize_t flag_short_index(const struct command *cmd, char sh)
 	return -1;
 }
 
+static bool is_word_of(const struct flag *f, const char *text)
+{
+	CLEAN_FREE char *words = xasprintf(" %s ", f->comp ?: ""), *word = xasprintf(" %s ", text);
+
+	return *text && !strchr(text, ' ') && strstr(words, word);
+}
+
 /* Checks a value by its type, before the command starts. */
 static int value_check(const struct flag *f, const char *text, struct mesh_err *err)
 {
@@ -122,7 +129,9 @@ static int value_check(const struct flag *f, const char *text, struct mesh_err *
 
 	switch (f->type) {
 	case F_BOOL:
-		return parse_bool(text) < 0 ? mesh_fail(err, MESH_E_INVALID, "not true or false") : 0;
+		if (parse_bool(text) >= 0 || is_word_of(f, text))
+			return 0;
+		return mesh_fail(err, MESH_E_INVALID, "not %s", f->comp ? f->arg : "true or false");
 	case F_INT:
 	case F_UINT:
 		errno = 0;
@@ -259,7 +268,8 @@ static int long_flag(struct cli *c, struct cursor *cur, struct mesh_err *err)
 	if (!f)
 		return unknown_flag(c, typed + 2, err);
 	const char *text = eq ? eq + 1 : "true";
-	if (!eq && f->type != F_BOOL) {
+	bool word_follows = cur->i + 1 < cur->argc && is_word_of(f, cur->argv[cur->i + 1]);
+	if (!eq && (f->type != F_BOOL || word_follows)) {
 		if (++cur->i >= cur->argc)
 			return usage_fail(c, err, "flag needs an argument: %s", typed);
 		text = cur->argv[cur->i];

@@ -15,7 +15,7 @@
 #include "base/core/schema.h"
 
 enum flag_type {
-	F_BOOL,
+	F_BOOL, /* It also takes the words of its comp, if it has some. */
 	F_STR,
 	F_LIST, /* may be repeated */
 	F_INT,

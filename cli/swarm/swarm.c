@@ -9,6 +9,7 @@
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/core/show.h"
+#include "cli/swarm/encryption.h"
 #include "cli/swarm/notify.h"
 #include "cli/swarm/reboot.h"
 #include "cli/swarm/swarm.h"
@@ -95,6 +96,8 @@ static int spec_flags(struct cli *c, json_t *spec, struct mesh_err *err)
 		jset(spec, "Raft.SnapshotInterval", json_integer(flag_int(c, "snapshot-interval")));
 	if (flag_given(c, "autolock"))
 		jset(spec, "EncryptionConfig.AutoLockManagers", json_boolean(flag_bool(c, "autolock")));
+	if (encryption_asked(c))
+		jset(spec, "EncryptionConfig.Mode", json_string(encryption_asked(c)));
 	return 0;
 }
 
@@ -163,8 +166,8 @@ static int run_init(struct cli *c, struct mesh_err *err)
 		jset(body, "AcceptDataLoss", json_true());
 	json_t *spec = jo(body, "Spec");
 	jset(spec, "EncryptionConfig.AutoLockManagers", json_boolean(flag_bool(c, "autolock")));
-	if (flag_bool(c, "encrypt"))
-		jset(spec, "EncryptionConfig.Networks", json_true());
+	if (streq(encryption_asked(c), "always"))
+		jset(spec, "EncryptionConfig.Networks", json_true()); /* A daemon of 0.5.0 reads only this. */
 	int rc = spec_flags(c, spec, err);
 	if (!rc)
 		rc = api_post(c, body, &id, err, "/swarm/init");
@@ -176,6 +179,8 @@ static int run_init(struct cli *c, struct mesh_err *err)
 	if (rc < 0)
 		return rc;
 	printf("To add a manager to this swarm, run 'meshctl swarm join-token manager' and follow the instructions.\n");
+	if (encryption_asked(c) && flag_bool(c, "force-new-cluster"))
+		encryption_warn_if_kept(c);
 	if (flag_bool(c, "autolock")) {
 		printf("\n");
 		rc = show_unlock_key(c, false, err);
@@ -254,6 +259,11 @@ static int run_update(struct cli *c, struct mesh_err *err)
 
 	if (rc < 0)
 		return rc;
+	if (encryption_asked(c) && !*js(swarm, "Spec.EncryptionConfig.Mode"))
+		return mesh_fail(
+			err, MESH_E_VERSION,
+			"--encrypt needs a version of meshd after 0.5.0 on all managers. Upgrade or start them "
+			"first: 'meshctl node ls' shows their versions");
 	bool was = jb(swarm, "Spec.EncryptionConfig.AutoLockManagers");
 	rc = spec_flags(c, jo(swarm, "Spec"), err);
 	bool now = jb(swarm, "Spec.EncryptionConfig.AutoLockManagers");
@@ -340,6 +350,16 @@ static int run_unlock(struct cli *c, struct mesh_err *err)
 		"3 5 7 off"                                                                                            \
 	}
 
+#define ENCRYPT_FLAG                                                                                                   \
+	{ "encrypt",                                                                                                   \
+	  0,                                                                                                           \
+	  F_BOOL,                                                                                                      \
+	  "auto|always|never",                                                                                         \
+	  "auto",                                                                                                      \
+	  "Encrypt the traffic between nodes: auto does so on public links and through NAT. Without a value it means " \
+	  "always",                                                                                                    \
+	  "auto always never" }
+
 static const struct flag init_flags[] = {
 	{ "accept-data-loss", 0, F_BOOL, NULL, NULL,
 	  "With --force-new-cluster: go on although this manager has lost some of its log" },
@@ -357,8 +377,7 @@ static const struct flag init_flags[] = {
 	{ "default-addr-pool", 0, F_LIST, "ipNetSlice", NULL, "default address pool in CIDR format" },
 	{ "default-addr-pool-mask-length", 0, F_UINT, "uint32", "24", "default address pool subnet mask length" },
 	{ "dispatcher-heartbeat", 0, F_DURATION, NULL, "5s", "Dispatcher heartbeat period (ns|us|ms|s|m|h)" },
-	{ "encrypt", 0, F_BOOL, NULL, NULL,
-	  "Encrypt every network between nodes, the ingress network included (WireGuard)" },
+	ENCRYPT_FLAG,
 	{ "external-ca", 0, F_LIST, "external-ca", NULL,
 	  "Specifications of one or more certificate signing endpoints" },
 	{ "force-new-cluster", 0, F_BOOL, NULL, NULL, "Force create a new cluster from current state" },
@@ -392,6 +411,7 @@ static const struct flag update_flags[] = {
 	{ "autolock", 0, F_BOOL, NULL, NULL, "Change manager autolocking setting (true|false)" },
 	{ "cert-expiry", 0, F_DURATION, NULL, "2160h0m0s", "Validity period for node certificates (ns|us|ms|s|m|h)" },
 	{ "dispatcher-heartbeat", 0, F_DURATION, NULL, "5s", "Dispatcher heartbeat period (ns|us|ms|s|m|h)" },
+	ENCRYPT_FLAG,
 	{ "external-ca", 0, F_LIST, "external-ca", NULL,
 	  "Specifications of one or more certificate signing endpoints" },
 	MANAGERS_FLAG,

@@ -107,6 +107,8 @@ static void print_managers(const json_t *s)
 	printf("  Autolock Managers: %s\n  Root Rotation In Progress: %s\n",
 	       jb(spec, "EncryptionConfig.AutoLockManagers") ? "true" : "false",
 	       jb(s, "Cluster.RootRotationInProgress") ? "true" : "false");
+	if (*js(spec, "EncryptionConfig.Mode"))
+		printf("  Encryption Between Nodes: %s\n", js(spec, "EncryptionConfig.Mode"));
 }
 
 static int cmp_addr(const void *a, const void *b)

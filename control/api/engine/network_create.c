@@ -8,6 +8,7 @@
 #include "control/manager/admission/checks.h"
 #include "control/manager/admission/service_spec.h"
 #include "control/manager/admission/spec_faults.h"
+#include "control/model/network/encryption.h"
 #include "control/model/network/builtin_networks.h"
 #include "control/model/labels/idle_labels.h"
 #include "control/model/network/ipam.h"
@@ -202,6 +203,7 @@ static int add(struct api *api, const struct store *s, struct store_tx *tx, stru
 				                    "ingress network (%s) is already present", n->meta.id);
 	struct md_network_spec spec = { 0 };
 	fill_spec(&spec, q);
+	/* Only a cluster that still has a manager of 0.5.0 has this field. */
 	if (store_cluster(s)->spec.encryption.networks && !is_lan(q))
 		smap_set(&spec.driver.options, "encrypted", "");
 	int rc = admission_check_network(s, &spec, err);
@@ -224,10 +226,13 @@ static int build_create(struct req *r, struct store_tx *tx, struct mesh_err *err
 static void warn_clear(const struct store *s, const struct net_create *q, struct str_list *warnings)
 {
 	const struct md_node *first = NULL;
-	if (is_lan(q) && !is_own(q) && s && store_cluster(s) && store_cluster(s)->spec.encryption.networks)
+	const struct md_cluster *c = s ? store_cluster(s) : NULL;
+	if (!c || is_own(q))
+		return;
+
+	if (is_lan(q) && (c->spec.encryption.networks || md_encrypt_setting(c) == DP_ENCRYPT_ALWAYS))
 		strs_addf(warnings, "the cluster encrypts overlay networks only, not %s", q->driver);
-	if (is_own(q) || is_lan(q) || !s || !store_cluster(s) ||
-	    !(smap_get(&q->options, "encrypted") || store_cluster(s)->spec.encryption.networks))
+	if (is_lan(q) || !(smap_get(&q->options, "encrypted") || c->spec.encryption.networks))
 		return;
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
 		if (!n->description.clear_why || !*n->description.clear_why)

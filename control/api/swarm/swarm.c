@@ -9,8 +9,10 @@
 #include "control/api/swarm/handlers.h"
 #include "control/api/swarm/view.h"
 #include "control/manager/feature/feature.h"
+#include "control/manager/scheduler/scheduler.h"
 #include "control/manager/swarm/quorum.h"
 #include "control/manager/swarm/tuning.h"
+#include "control/model/network/encryption.h"
 
 #define T api_init_request
 static SCHEMA_AS(init_schema,
@@ -132,7 +134,7 @@ void api_swarm_init(struct req *r)
 		q.spec.encryption.autolock = q.spec.encryption.autolock || q.autolock;
 		if (!q.force_new_cluster && refuse_member(r))
 			;
-		else if (check_spec(&q.spec, NULL, &err))
+		else if (check_spec(&q.spec, NULL, &err) || md_encrypt_resolve(&q.spec.encryption, NULL, &err))
 			req_fail(r, err.code, &err);
 		else
 			r->api->ops->swarm_init(r->api->arg, &q, on_done, req_ref(r));
@@ -210,6 +212,23 @@ void api_swarm_leave(struct req *r)
 		a->ops->swarm_leave(a->arg, force, on_done_quiet, req_ref(r));
 }
 
+static int check_encryption(const struct store *s, struct md_encryption_config *want, struct mesh_err *err)
+{
+	const struct md_cluster *c = store_cluster(s);
+	int rc = md_encrypt_resolve(want, c, err);
+	if (rc || want->mode != DP_ENCRYPT_ALWAYS || md_encrypt_setting(c) == DP_ENCRYPT_ALWAYS)
+		return rc;
+
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		if (sched_cannot_encrypt(n))
+			return mesh_fail(
+				err, MESH_E_INVALID,
+				"node %s cannot encrypt: %s. Nothing has changed. Mend that or remove the node, "
+				"and then choose --encrypt=always again",
+				md_node_name(n), n->description.clear_why);
+	return 0;
+}
+
 void api_swarm_update(struct req *r)
 {
 	struct api_swarm_update u = { 0 };
@@ -226,6 +245,8 @@ void api_swarm_update(struct req *r)
 			                  "swarm spec must be named \"default\"");
 		if (!rc)
 			rc = check_spec(&u.spec, c, &err);
+		if (!rc)
+			rc = check_encryption(r->store, &u.spec.encryption, &err);
 		if (rc)
 			req_fail(r, rc, &err);
 		else

@@ -47,8 +47,6 @@ void orch_bootstrap(struct store_tx *tx, const struct md_cluster *cluster, const
 	net->spec.driver.name = xstrdup("overlay");
 	net->spec.scope = xstrdup("swarm");
 	net->spec.ingress = true;
-	if (c->spec.encryption.networks)
-		smap_set(&net->spec.driver.options, "encrypted", "");
 	net->spec.ipv6_enabled = announces_ipv6(n) || dp_has_ipv6(&n->description.host_addrs);
 	struct alloc *a = alloc_new();
 	alloc_cluster_put(a, c);

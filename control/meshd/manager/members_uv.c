@@ -14,6 +14,7 @@
 #include "control/meshd/manager/peers.h"
 #include "control/meshd/manager/replaced.h"
 #include "control/meshd/manager/versions.h"
+#include "control/migrate/encryption.h"
 
 #define RETRY_NS NS_PER_SEC
 #define SILENT_MS 2000 /* a member silent for longer counts as unreachable */
@@ -120,6 +121,7 @@ static void raise_level(struct manager *mgr, struct store_tx *tx, const struct r
 		return;
 	struct md_cluster *c = store_tx_edit(tx, STORE_CLUSTER, now->meta.id);
 	c->level = level;
+	migrate_encryption(c);
 	log_info("all managers run a version that understands level %u: what it adds can be used, and earlier "
 	         "versions cannot manage this swarm any more",
 	         level);

@@ -1,15 +1,39 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/network/encryption.h"
 
-constexpr unsigned LEVEL_WITH_PAIRS = 24;
-
 enum dp_encrypt md_encrypt_setting(const struct md_cluster *c)
 {
-	if (!c || c->level < LEVEL_WITH_PAIRS)
+	if (!c || c->level < MD_LEVEL_WITH_PAIRS)
 		return DP_ENCRYPT_UNKNOWN;
-	if (c->spec.encryption.mode)
-		return c->spec.encryption.mode;
-	return c->spec.encryption.networks ? DP_ENCRYPT_ALWAYS : DP_ENCRYPT_AUTO;
+	return c->spec.encryption.mode ?: DP_ENCRYPT_AUTO;
+}
+
+int md_encrypt_resolve(struct md_encryption_config *want, const struct md_cluster *now, struct mesh_err *err)
+{
+	enum dp_encrypt present = md_encrypt_setting(now);
+	if (now && !present && want->mode)
+		return mesh_fail(
+			err, MESH_E_VERSION,
+			"the encryption between nodes cannot change while a manager runs meshd 0.5.0. Upgrade or start "
+			"all managers first: 'meshctl node ls' shows their versions");
+	if (now && !present) {
+		want->networks |= now->spec.encryption.networks;
+		return 0;
+	}
+
+	/* A client that sets Networks may send back the mode that it has read. */
+	bool names_other = want->mode && want->mode != present && want->mode != DP_ENCRYPT_ALWAYS;
+	if (want->networks && names_other)
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "EncryptionConfig: Networks means the Mode always, so leave it out for the Mode %s",
+		                 dp_encrypt_names.names[want->mode]);
+
+	if (want->networks)
+		want->mode = DP_ENCRYPT_ALWAYS;
+	else if (!want->mode)
+		want->mode = present ?: DP_ENCRYPT_AUTO;
+	want->networks = false;
+	return 0;
 }
 
 uint32_t md_encrypt_turn(const struct md_cluster *c)

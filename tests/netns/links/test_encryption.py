@@ -320,10 +320,12 @@ def test_a_node_that_cannot_encrypt_gets_no_task(lab):
     assert "no node can encrypt, so tasks on this network will wait" in said and "the nft driver cannot" in said
 
 
-def test_every_network_of_a_swarm(alone):
+def test_always_marks_no_network(alone):
     alone.meshctl(1, "swarm", "init", "--encrypt", "--advertise-addr", alone.addr(1))
+    alone.docker(1, "swarm", "update", "--task-history-limit", "3")  # sends the spec back without the setting
+    assert alone.get(1, "/swarm")["Spec"]["EncryptionConfig"] == {"AutoLockManagers": False, "Mode": "always"}
     alone.docker(1, "network", "create", "-d", "overlay", "--ipv6", "shop")
     option = "com.docker.network.driver.overlay.vxlanid_list"
     for name in ("ingress", "shop"):
         o = wait_for(lambda name=name: (o := alone.get(1, f"/networks/{name}")["Options"]) and option in o and o, 20, f"{name}'s VNI")
-        assert "encrypted" in o and int(o[option]) & 0x800000, o
+        assert "encrypted" not in o and not int(o[option]) & 0x800000, o

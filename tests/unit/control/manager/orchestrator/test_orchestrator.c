@@ -355,11 +355,11 @@ static void the_first_ingress_network_has_ipv6_where_nodes_do(void **)
 {
 	static const struct {
 		const char *addr;
-		bool encrypt, ipv6;
-	} rows[] = { { "172.31.0.1", false, false }, { "fd31::b", false, true }, { "fd31::b", true, true } };
+		bool ipv6;
+	} rows[] = { { "172.31.0.1", false }, { "fd31::b", true } };
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct world w = { .s = store_new() };
-		struct md_cluster c = { .spec.encryption.networks = rows[i].encrypt };
+		struct md_cluster c = { 0 };
 		struct md_node n = { .spec.role = MD_ROLE_MANAGER, .status.addr = xstrdup(rows[i].addr) };
 		struct store_tx *tx = store_tx_new(w.s, 1);
 		mesh_rng_seed(&w.rng, 1);
