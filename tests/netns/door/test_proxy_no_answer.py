@@ -232,7 +232,7 @@ def download(p: Proxy, host: str, ending: str, size: int, reload: bool = False) 
     """Does an answer without a length look whole to a client of HTTP/2? Before "reset" and "leave", the client stops reading."""
     async def run() -> bool:
         begun, sent = asyncio.Event(), asyncio.Event()
-        stalls = ending in ("reset", "leave")
+        stalls, logged = ending in ("reset", "leave"), len(p.requests())
 
         class Export(Site):
             async def handle(self, x: Http1 | Stream, writer: asyncio.StreamWriter) -> None:
@@ -271,7 +271,9 @@ def download(p: Proxy, host: str, ending: str, size: int, reload: bool = False) 
                 c.writer.transport.pause_reading()
                 await sent.wait()
                 if ending == "leave":
+                    # The task's connection ends with this function, and the proxy must not see that before the reset.
                     x.reset()
+                    await asyncio.to_thread(wait_for, lambda: len(p.requests()) > logged, what="the request's line")
                     return False
                 c.writer.transport.resume_reading()
             try:
@@ -294,9 +296,10 @@ def test_an_answer_that_breaks_off_fails(p: Proxy, host: str) -> None:
 
 
 def test_the_line_of_a_broken_answer_has_its_status_and_blames_the_task(p: Proxy) -> None:
-    assert not download(p, "web.test", "close", 10) and not download(p, "web.test", "leave", 10)
-    assert not download(p, "hasty.test", "hang", 10) and not download(p, "web.test", "leave", 20000000)
-    wait_for(lambda: len(p.requests()) == 4, what="a line for each")
+    rows = ("web.test", "close", 10), ("web.test", "leave", 10), ("hasty.test", "hang", 10), ("web.test", "leave", 20000000)
+    for lines, (host, ending, size) in enumerate(rows, 1):
+        assert not download(p, host, ending, size)
+        wait_for(lambda: len(p.requests()) == lines, what="its line")
     assert [line[0] for line in p.requests()] == ["200"] * 4
     if haproxy_version() < (2, 8):
         states = [line[6].split("!")[1][:2] for line in p.requests()]
