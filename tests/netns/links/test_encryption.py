@@ -112,7 +112,7 @@ def test_encrypted_network(lab, fresh_lab, protocol):
     # The client's own packets to n1 are plain. What the capture would have seen is shown by the other network.
     assert seen == {("in-the-open", "tunnelled"), ("to-a-port", "plain")}
     assert min(encrypted) > 0
-    reports = lambda: json.loads(lab.meshctl(1, "doctor", "--full", rc=None).stdout)["Reports"]
+    reports = lambda: json.loads(lab.meshctl(1, "doctor", "--full", "--no-connect", rc=None).stdout)["Reports"]
     wait_for(lambda: {p["Encryption"] for r in reports() for p in r["Peers"]} == {"ok"}, 60, "doctor to find keys of all pairs")
 
 

@@ -9,7 +9,7 @@ static void test_open_reports_host(void **)
 	assert_int_equal(r.code, 1);
 	assert_string_equal(r.text, NODE "/24");
 	assert_int_equal(strncmp(dp_driver_text(w.dp), w.driver, strlen(w.driver)), 0);
-	assert_int_equal(own_links(false, NULL), 1); /* the vxlan device */
+	assert_int_equal(own_links(false, NULL), streq(w.driver, "ebpf") ? 2 : 1); /* VXLAN, and WireGuard */
 }
 
 static void test_attach_before_state_waits(void **)
