@@ -104,7 +104,7 @@ MAY = {
     "control/process": ["base/", "control/loop/", "control/process/"],
     "control/image": ["base/", "control/model/", "control/distribution/", "control/helpers/", "control/process/", "control/blocking/", "control/image/"],
     "control/doctor": ["base/", "control/model/", "control/manager/", "control/findings/", "control/doctor/", "dataplane/dp.h", "dataplane/state/substitutes.h"],
-    "control/why": ["base/", "control/model/", "control/manager/", "control/findings/", "control/doctor/checked.h", "dataplane/state/substitutes.h", "control/why/", "dataplane/state/listener.h", "dataplane/state/egress.h", "dataplane/state/outcomes.h"],
+    "control/why": ["base/", "control/model/", "control/manager/", "control/findings/", "control/doctor/checked.h", "control/doctor/pairs.h", "dataplane/state/substitutes.h", "control/why/", "dataplane/state/listener.h", "dataplane/state/egress.h", "dataplane/state/outcomes.h"],
     "control/agent": ["base/", "control/loop/", "control/model/", "control/helpers/", "control/process/", "control/blocking/", "control/image/", "control/agent/", "control/migrate/texts/", "dataplane/dp.h", "dataplane/state/outcomes.h"],
     **{f"control/api/{folder}".rstrip("/"): [*BELOW_API, *(f"control/api/{f}" for f in API[:i + 1])] for i, folder in enumerate(API)},
     "control/meshd/config": meshd("config/"),

@@ -70,7 +70,7 @@ const struct command cmd_doctor = {
 		"  - the managers' control port (TCP), and the port that each manager announces\n"
 		"  - the tunnel port (UDP), with packets through the data path itself\n"
 		"  - the largest packet that arrives, to find links that silently drop large ones\n"
-		"  - whether nodes with encrypted networks have agreed on a key\n"
+		"  - whether the traffic between nodes is encrypted where it should be, and passes\n"
 		"  - clocks, versions, and the driver with its reason\n"
 		"  - published ports that a process of a node listens on\n"
 		"  - subnets of the cluster that overlap with a machine's network\n"

@@ -12,6 +12,7 @@
 #include "cli/core/show.h"
 #include "cli/core/spec.h"
 #include "cli/core/units.h"
+#include "cli/swarm/encryption.h"
 #include "cli/swarm/reboot.h"
 #include "cli/volume/drain.h"
 #include "cli/volume/on_node.h"
@@ -51,6 +52,7 @@ static const struct column ls_columns[] = {
 	{ "TLSStatus", "TLS STATUS" },
 	{ "Disk", "DISK" },
 	{ "Machine", "MACHINE" },
+	{ "Encrypted", "ENCRYPTED" },
 };
 #define LS_TABLE                                                                                                       \
 	"table {{.ID}}{{if eq .Self \"true\"}} *{{else if eq .Self \"false\"}}  {{end}}\t{{.Hostname}}\t{{.Status}}\t" \
@@ -73,8 +75,9 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 	JSON_CLEAN nodes = NULL;
 	JSON_CLEAN info = NULL;
 	JSON_CLEAN own_node = NULL;
+	JSON_CLEAN encryption = NULL;
 	JSON_CLEAN rows = json_array();
-	/* The last two columns appear when a node has something to say there, or a template names them. */
+	/* The last three columns appear when a node has something to say there, or a template names them. */
 	bool disks = strstr(flag_str(c, "format"), ".Disk"), machines = strstr(flag_str(c, "format"), ".Machine");
 	struct mesh_err ignored = { 0 };
 	json_t *n;
@@ -91,6 +94,9 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 	/* A single manager cannot store that its disk is full. Engines other than meshd do not have this route. */
 	if (ji(info, "Swarm.Managers") == 1)
 		(void)api_get(c, &own_node, &ignored, "/_mesh/node");
+	if (!flag_bool(c, "quiet"))
+		(void)api_get(c, &encryption, &ignored, "/_mesh/encryption");
+	bool encrypted = strstr(flag_str(c, "format"), ".Encrypted") || encryption_matters(encryption);
 	sort_rows(nodes, "Description.Hostname");
 	json_array_foreach(nodes, i, n) {
 		CLEAN_FREE char *state = capitalised(js(n, "Status.State"));
@@ -111,12 +117,24 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 		CLEAN_FREE char *disk = capitalised(said);
 		json_object_set_new(json_array_get(rows, i), "Disk", json_string(disk));
 		json_object_set_new(json_array_get(rows, i), "Machine", json_string(node_machine_state(n)));
+		CLEAN_FREE char *pairs = encryption_cell(encryption, js(n, "ID"));
+		json_object_set_new(json_array_get(rows, i), "Encrypted", json_string(pairs));
 		disks |= *disk != 0;
 		machines |= *node_machine_state(n) != 0;
 	}
-	CLEAN_FREE char *table =
-		xasprintf("%s%s%s", LS_TABLE, disks ? "\t{{.Disk}}" : "", machines ? "\t{{.Machine}}" : "");
-	const struct list_view view = { ls_columns, ARRAY_SIZE(ls_columns) - (machines ? 0 : 2 - disks), table, "ID" };
+
+	const bool shown[] = { disks, machines, encrypted };
+	const size_t usual = ARRAY_SIZE(ls_columns) - ARRAY_SIZE(shown);
+	CLEAN_BUF struct buf table = { 0 };
+	struct list_view view = { .columns = ls_columns, .n = usual, .quiet = "ID" };
+	buf_puts(&table, LS_TABLE);
+	for (i = 0; i < ARRAY_SIZE(shown); i++) {
+		if (!shown[i])
+			continue;
+		buf_printf(&table, "\t{{.%s}}", ls_columns[usual + i].field);
+		view.n = usual + i + 1;
+	}
+	view.table = buf_str(&table);
 	return list_print(&view, rows, flag_str(c, "format"), flag_bool(c, "quiet"), err);
 }
 
@@ -162,6 +180,7 @@ static void print_data_plane(struct cli *c, const json_t *n)
 		       jb(more, "KeyRenewing") ? ", being renewed" : "");
 	else if (*js(more, "NoEncryption"))
 		printf("Encryption:\t\tnone: %s\n", js(more, "NoEncryption"));
+	encryption_print_pairs(jo(more, "Pairs"));
 }
 
 /* The host name of a node, else its id. */

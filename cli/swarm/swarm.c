@@ -277,7 +277,9 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	bool has_window = json_object_get(jo(swarm, "Spec.Labels"), "mesh.reboot.window") != NULL;
 	if (has_window && (flag_given(c, "reboot-window") || flag_given(c, "autolock")))
 		reboot_window_warn(c);
-	return now && !was ? show_unlock_key(c, false, err) : 0;
+	if (now && !was)
+		rc = show_unlock_key(c, false, err);
+	return !rc && encryption_asked(c) ? encryption_await(c, err) : rc;
 }
 
 static int run_unlock_key(struct cli *c, struct mesh_err *err)

@@ -42,6 +42,7 @@ static const struct route routes[] = {
 	{ "GET", "/_mesh/tasks", api_mesh_task_list, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/images", api_mesh_images_of_nodes, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/nodes/{}", api_mesh_node_inspect, R_MANAGER | R_READ_ONLY },
+	{ "GET", "/_mesh/encryption", api_mesh_encryption, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/services/{}", api_mesh_service_inspect, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/services/{}/history", api_mesh_service_history, R_MANAGER | R_READ_ONLY },
 	{ "POST", "/_mesh/services/{}/rollback", api_mesh_service_rollback, R_MANAGER },

@@ -157,7 +157,7 @@ static void renewal(struct survey *sv, const struct doctor_node *d)
 	         "UDP port %u between all nodes",
 	         sv->port + 4);
 	finding_add(sv->out, FINDING_WARNING, FOUND_ENCRYPT, d->hostname, mend,
-	            "the keys of encrypted networks are old, and new ones wait for a node");
+	            "the keys for encryption are old, and new ones wait for a node");
 }
 
 static void itself(struct survey *sv, const struct doctor_node *d)
@@ -352,17 +352,50 @@ static void no_path(struct survey *sv, const struct doctor_node *d, const struct
 	            d->hostname, what, to->hostname, buf_str(&b));
 }
 
+static bool lists(const struct doctor_node *d, const struct doctor_node *to, enum dp_pair_state state)
+{
+	LIST_EACH(&d->pairs.listed, const struct dp_pair_status, p)
+		if (ID_EQ(p->node, to->id) && p->state == state)
+			return true;
+	return false;
+}
+
+/* pairs.c has the findings of the states that the nodes have reported. */
+static bool is_reported(const struct doctor_node *d, const struct doctor_node *to, enum dp_pair_state state)
+{
+	return lists(d, to, state) || lists(to, d, state);
+}
+
+bool doctor_is_encrypted(const struct doctor_node *d, const struct doctor_node *to)
+{
+	if (is_reported(d, to, DP_PAIR_SILENT))
+		return true;
+	return pair_needs_encryption(d->setting, d->end, to->end) && !is_reported(d, to, DP_PAIR_IN_CLEAR);
+}
+
+bool doctor_lacks_path(const struct doctor_node *d, const struct doctor_node *to)
+{
+	return strs_has(&d->pathless, to->id.s) || strs_has(&to->pathless, d->id.s);
+}
+
 /* A probe needs both directions, so a lost one does not tell which direction fails: report a pair once. */
 static void tunnel_way(struct survey *sv, const struct doctor_node *d, const struct doctor_node *to)
 {
 	const struct doctor_peer *back = doctor_peer_of(to, &d->id);
 	if (back && !back->size_max && streq(back->tunnel, DOCTOR_WAY_SILENT) && d > to)
 		return;
-	if (strs_has(&d->pathless, to->id.s) || strs_has(&to->pathless, d->id.s)) {
+	if (doctor_lacks_path(d, to)) {
 		bool own = strs_has(&d->pathless, to->id.s);
 		no_path(sv, own ? d : to, own ? to : d);
 		return;
 	}
+	if (is_reported(d, to, DP_PAIR_SILENT))
+		return;
+	if (doctor_is_encrypted(d, to)) {
+		closed_port(sv, FOUND_ENCRYPT, d, to, sv->port + DOCTOR_WIREGUARD_PORT, "tasks of the two cannot talk");
+		return;
+	}
+
 	CLEAN_BUF struct buf rules = { 0 };
 	CLEAN_FREE char *what = xasprintf("UDP port %u", sv->port);
 	blame(&rules, d, to, what);
@@ -376,8 +409,18 @@ static void secret_way(struct survey *sv, const struct doctor_node *d, const str
                        const struct doctor_peer *p)
 {
 	const struct doctor_peer *back = doctor_peer_of(to, &d->id);
-	if (d < to && back && streq(p->encryption, DOCTOR_WAY_SILENT) && streq(back->encryption, DOCTOR_WAY_SILENT))
-		closed_port(sv, FOUND_ENCRYPT, d, to, sv->port + 1, "their tasks on encrypted networks cannot talk");
+	if (d > to || !back || !streq(p->encryption, DOCTOR_WAY_SILENT) || !streq(back->encryption, DOCTOR_WAY_SILENT))
+		return;
+	if (is_reported(d, to, DP_PAIR_IN_CLEAR) || is_reported(d, to, DP_PAIR_SILENT))
+		return;
+
+	/* The probes of a pair that is still switching go in clear, so they pass. */
+	if (!doctor_is_encrypted(d, to))
+		closed_port(sv, FOUND_ENCRYPT, d, to, sv->port + DOCTOR_WIREGUARD_PORT,
+		            "their tasks on encrypted networks cannot talk");
+	else if (!streq(p->tunnel, DOCTOR_WAY_SILENT) && !streq(back->tunnel, DOCTOR_WAY_SILENT))
+		closed_port(sv, FOUND_ENCRYPT, d, to, sv->port + DOCTOR_WIREGUARD_PORT,
+		            "their traffic cannot switch to encryption");
 }
 
 static void mtu_way(struct survey *sv, const struct doctor_node *d, const struct doctor_node *to,

@@ -7,9 +7,10 @@
 #pragma once
 
 #include "control/findings/finding.h"
-#include "control/model/objects/common.h"
+#include "control/model/objects/node.h"
 
-#define DOCTOR_NAT_PORT 3 /* added to the tunnel's port: that of nodes behind NAT (dataplane/parts/nat/) */
+#define DOCTOR_WIREGUARD_PORT 1 /* added to the tunnel's port */
+#define DOCTOR_NAT_PORT 3       /* added to the tunnel's port: that of nodes behind NAT (dataplane/parts/nat/) */
 
 /* The two results of a way that decisions read. They are values of the API, and never change. */
 #define DOCTOR_WAY_OK "ok"
@@ -76,11 +77,18 @@ struct doctor_node {
 		pathless; /* behind NAT: ids of the nodes that answer its hellos neither directly nor by a relay */
 	const char
 		*seen_at; /* the source of its connection, if that is no address that it has or advertises; else NULL */
+	enum dp_encrypt setting; /* It is unknown if the node has no present report of its pairs. */
+	struct pair_end end;
+	struct dp_pairs pairs;
 };
 
 /* nodes[0] is the manager that asks; versions are compared with its own. port: the tunnel's UDP port. */
 void doctor_find(const struct doctor_node *nodes, size_t n, uint32_t port, struct findings *out);
 
+/* Does the traffic of the two need only WireGuard's port? Their probes then take that way, too. */
+bool doctor_is_encrypted(const struct doctor_node *d, const struct doctor_node *to);
+/* Is one of the two behind NAT, and has no path to the other? */
+bool doctor_lacks_path(const struct doctor_node *d, const struct doctor_node *to);
 /* What d reports of its way to another node; NULL: nothing. */
 const struct doctor_peer *doctor_peer_of(const struct doctor_node *d, const node_id *to);
 /*

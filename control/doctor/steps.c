@@ -212,6 +212,13 @@ static void name_tunnel(const struct inquiry *q, const struct doctor_node *d, co
 	char what[32];
 	const struct doctor_node *first = d < to ? d : to, *second = d < to ? to : d;
 	buf_printf(&s->text, "in the tunnel between %s and %s", first->hostname, second->hostname);
+	if (doctor_is_encrypted(d, to) && !doctor_lacks_path(d, to)) {
+		snprintf(what, sizeof(what), "UDP port %u", q->tunnel_port + DOCTOR_WIREGUARD_PORT);
+		buf_printf(&s->text, ", which is encrypted and needs %s", what);
+		s->mend = "let that port pass between the two, both ways";
+		doctor_blame(&s->text, first, second, what);
+		return;
+	}
 	if (streq(tunnel_of(d, to), DOCTOR_WAY_SILENT)) {
 		s->mend = "see the finding 'tunnel' of the two";
 		return;

@@ -217,7 +217,7 @@ bool finding_can_be_root(const char *subject, enum finding_code code)
 {
 	const struct finding f = { .code = code };
 	return !starts_with(subject, "node ") ||
-	       FINDING_IS(&f, FOUND_DOWN, FOUND_DISK, FOUND_DNS, FOUND_TUNNEL, FOUND_DOOR_FIREWALL);
+	       FINDING_IS(&f, FOUND_DOWN, FOUND_DISK, FOUND_DNS, FOUND_TUNNEL, FOUND_ENCRYPT, FOUND_DOOR_FIREWALL);
 }
 
 char *finding_key(const struct finding *f)

@@ -1,13 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Assesses what belongs to no service, and says how settled and how old a finding is. */
+#include "control/doctor/pairs.h"
 #include "control/manager/store/notices.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 
-static void take_from_features(struct inquiry *q)
+static void take_from_store(struct inquiry *q)
 {
 	CLEAN_FINDINGS struct findings found = { 0 };
+	pairs_find(q->s, NULL, 0, &found);
+	LIST_EACH(&found, struct finding, f)
+		if (f->peer)
+			str_set(&f->text, why_text(q, "%s and %s: %s", f->name, f->peer, f->text));
 	FINDERS_EACH(f, of_cluster)
 		f->findings->of_cluster(q->s, q->now, &found);
 
@@ -108,16 +113,31 @@ static void take_from_alerts(struct inquiry *q)
 	}
 }
 
+static bool has_fault(const struct pair_faults *all, const struct md_node *a, const struct md_node *b)
+{
+	VEC_EACH(all, const struct pair_fault, f)
+		if ((f->node == a && pair_fault_peer(f, b)) || (f->node == b && pair_fault_peer(f, a)))
+			return true;
+	return false;
+}
+
 static void assess_tunnels(struct inquiry *q)
 {
+	CLEAN_PAIR_FAULTS struct pair_faults silent = pair_faults_of(q->s, DP_PAIR_SILENT);
 	LIST_EACH(&q->facts->silences, const struct why_silence, s) {
+		const struct md_node *from = store_get(q->s, STORE_NODE, s->from.s);
+		const struct md_node *to = store_get(q->s, STORE_NODE, s->to.s);
+		if (!from || !to || has_fault(&silent, from, to))
+			continue;
+
 		struct finding *f = add_for_pair(q, FOUND_TUNNEL, why_host(q, s->from.s), why_host(q, s->to.s),
 		                                 "tasks of the two cannot talk: probes of the tunnel get no answer");
 		if (!f)
 			continue;
 
-		finding_mend(f,
-		             "open the tunnel's UDP port between the two; the doctor looks for the rule that drops it");
+		finding_mend(
+			f, "open the tunnel's UDP port %u between the two; the doctor looks for the rule that drops it",
+			pairs_port(q->s, from, to));
 		finding_command(f, "meshctl doctor");
 	}
 }
@@ -126,7 +146,7 @@ void why_assess_cluster(struct inquiry *q, const struct findings *doctor)
 {
 	STORE_EACH(q->s, STORE_NODE, struct md_node, n)
 		why_assess_node_briefly(q, n);
-	take_from_features(q);
+	take_from_store(q);
 
 	if (doctor)
 		take_from_doctor(q, doctor);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Says how traffic reaches a service, and what is in its way on the nodes. */
+#include "control/doctor/pairs.h"
 #include "control/model/labels/labels.h"
 #include "control/model/network/lan.h"
 #include "control/model/labels/publish.h"
@@ -78,6 +79,32 @@ static void tell_paused(struct inquiry *q, const struct md_task *t)
 	                why_quotef(q, "%.12s", t->status.container->container_id ?: ""), why_host(q, t->node.s));
 }
 
+/* Adds a finding and returns true if a task's node has an encrypted pair through which nothing passes. */
+static bool assess_silent_pairs(struct inquiry *q)
+{
+	CLEAN_PAIR_FAULTS struct pair_faults silent = pair_faults_of(q->s, DP_PAIR_SILENT);
+	VEC_EACH(&silent, const struct pair_fault, fault)
+		TASK_EACH(&q->running, t) {
+			const struct md_node *peer = pair_fault_peer(fault, store_get(q->s, STORE_NODE, t->node.s));
+			if (!peer)
+				continue;
+
+			CLEAN_FINDINGS struct findings root = { 0 };
+			const struct finding *cause = pair_fault_tell(q->s, fault, &root);
+			struct finding *f =
+				why_add(q, FINDING_WARNING, FOUND_ENCRYPT,
+			                "nothing passes between %s and %s: the encrypted way of the nodes is cut",
+			                why_task_name(q, t), md_node_name(peer));
+			f->root = finding_subject(cause);
+			finding_evidence(f, "%s%s%s: %s", cause->name, cause->peer ? " and " : "", cause->peer ?: "",
+			                 cause->text);
+			finding_mend(f, "%s", cause->mend);
+			finding_command(f, "meshctl doctor");
+			return true;
+		}
+	return false;
+}
+
 /* Adds a finding and returns true if the task's node does not answer the probes of another node. */
 static bool assess_tunnel(struct inquiry *q, const struct md_task *t)
 {
@@ -92,8 +119,12 @@ static bool assess_tunnel(struct inquiry *q, const struct md_task *t)
 		const struct md_node *sender = store_get(q->s, STORE_NODE, s->from.s);
 		if (sender && !md_node_absent(sender))
 			f->root = xasprintf("node %s", strcmp(from, to) < 0 ? from : to);
-		finding_mend(f, "open the tunnel's UDP port between the nodes; the doctor looks for the rule that "
-		                "drops it");
+		const struct md_node *receiver = store_get(q->s, STORE_NODE, s->to.s);
+		const char *port = sender && receiver ? why_text(q, " %u", pairs_port(q->s, sender, receiver)) : "";
+		finding_mend(
+			f,
+			"open the tunnel's UDP port%s between the nodes; the doctor looks for the rule that drops it",
+			port);
 		finding_command(f, "meshctl doctor");
 		return true;
 	}
@@ -107,7 +138,7 @@ void why_assess_paths(struct inquiry *q)
 	assess_firewall(q);
 
 	bool told_paused = false;
-	bool told_tunnel = false;
+	bool told_tunnel = assess_silent_pairs(q);
 	TASK_EACH(&q->running, t) {
 		if (!told_paused && why_facts_of(q, t)->paused && t->status.container) {
 			tell_paused(q, t);

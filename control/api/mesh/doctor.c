@@ -6,12 +6,14 @@
 #include "base/core/mem.h"
 #include "base/net/underlay.h"
 #include "control/doctor/labels.h"
+#include "control/doctor/pairs.h"
 #include "control/findings/hooks.h"
 #include "control/manager/allocator/allocator.h"
 #include "control/api/mesh/handlers.h"
 #include "control/api/mesh/why.h"
 #include "control/doctor/checked.h"
 #include "control/model/labels/publish.h"
+#include "control/model/network/encryption.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
@@ -77,6 +79,7 @@ static void visit_free(void *arg)
 		strs_clear(&v->nodes.data[i].silent);
 		strs_clear(&v->nodes.data[i].pathless);
 		overlaps_free(&v->nodes.data[i]);
+		sch_clear(&dp_pairs_schema, &v->nodes.data[i].pairs);
 	}
 	for (size_t i = 0; i < v->texts.len; i++)
 		free(v->texts.data[i]);
@@ -100,18 +103,32 @@ static void confirm_reconnects(struct visit *v)
 	}
 }
 
+static void read_pairs(struct visit *v, const struct store *s)
+{
+	static const struct dp_pairs none;
+	VEC_EACH(&v->nodes, struct doctor_node, d) {
+		const struct md_node *n = store_get(s, STORE_NODE, d->id.s);
+		const struct dp_pairs *report = n ? pairs_report(s, n) : NULL;
+		d->setting = report ? md_encrypt_setting(store_cluster(s)) : DP_ENCRYPT_UNKNOWN;
+		sch_replace(&dp_pairs_schema, &d->pairs, report ?: &none);
+	}
+}
+
 static void answer(struct visit *v)
 {
 	CLEAN_FINDINGS struct findings all = { 0 };
+	const struct store *store = v->api->ops->store(v->api->arg);
 	bool well = true;
 	confirm_reconnects(v);
+	if (store)
+		read_pairs(v, store); /* again, so that doctor_find and pairs_find see the same reports */
 	doctor_find(v->nodes.data, v->nodes.len, v->port, &all);
 	if (v->done)
 		doctor_plan_steps(&v->plan, NULL, v->nodes.data, v->nodes.len, v->port, &all);
 	else
 		doctor_plan_find(&v->plan, v->nodes.data, v->nodes.len, v->port, &all);
-	const struct store *store = v->api->ops->store(v->api->arg);
 	if (store) {
+		pairs_find(store, v->nodes.data, v->nodes.len, &all);
 		FINDERS_EACH(f, of_cluster)
 			f->findings->of_cluster(store, clock_wall_ns(), &all);
 		doctor_labels_find(store, &all);
@@ -367,9 +384,12 @@ static void add_node(struct visit *v, struct store *s, const struct md_node *n, 
 	add_overlaps(s, &d, n);
 	add_silent(s, &d);
 	add_nat(v, &d, n);
+	d.end = md_pair_end(n);
+	d.end.addr = keep(v, d.end.addr);
 	if (!n->description.wireguard.n && any_encrypted(s))
 		d.clear_why = keep(v, n->description.clear_why ? n->description.clear_why : "no reason is known");
-	d.keys_wait = n->description.key_step == 1 + REKEY_READY && any_encrypted(s) &&
+	d.keys_wait = n->description.key_step == 1 + REKEY_READY &&
+	              (n->description.pairs.encrypted || any_encrypted(s)) &&
 	              clock_wall_ns() - n->description.key_since > KEYS_WAIT_NS;
 	if (n->manager)
 		d.announced = keep(v, n->manager->addr);
@@ -410,6 +430,7 @@ static struct visit *start_visit(struct visit what, struct store *s)
 		add_node(v, s, n, l.node_id);
 		add_peer(&args, n);
 	}
+	read_pairs(v, s);
 	if (v->ids)
 		doctor_plan_services(s, v->ids, v->turn, &v->plan);
 	else if (v->connects)

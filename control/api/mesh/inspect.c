@@ -2,6 +2,7 @@
 /* What the Engine API does not show of nodes and services. */
 #include "base/core/mem.h"
 #include "base/core/version.h"
+#include "control/api/mesh/encryption.h"
 #include "control/api/mesh/handlers.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
@@ -55,6 +56,7 @@ void api_mesh_node_inspect(struct req *r)
 	jw_kstr(&w, "NoEncryption", d->clear_why);
 	jw_ktime(&w, "KeyCreatedAt", d->key_made);
 	jw_kbool(&w, "KeyRenewing", d->key_step > 1);
+	encryption_write_pairs(&w, r->store, n);
 	jw_kstrs(&w, "HostAddrs", &d->host_addrs);
 	jw_kstrs(&w, "Underlay", &d->underlay);
 	jw_kopen(&w, "HostPorts", '[');

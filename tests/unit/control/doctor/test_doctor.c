@@ -57,6 +57,7 @@ static int teardown(void **)
 		strs_clear(&nodes[i].shadowed);
 		strs_clear(&nodes[i].silent);
 		strs_clear(&nodes[i].pathless);
+		sch_clear(&dp_pairs_schema, &nodes[i].pairs);
 	}
 	return 0;
 }
@@ -110,6 +111,27 @@ static void a_manager_without_a_report_has_no_version(void **)
 	nodes[0].reconnects = true;
 	str_set(&nodes[0].report.version, "");
 	EXPECT("warning node n1 -\n");
+}
+
+static void an_encrypted_pair_needs_one_port(void **)
+{
+	CLEAN_FREE char *all = NULL;
+	for (size_t i = 1; i <= 2; i++) {
+		struct doctor_peer *p = way(i, 3 - i);
+		nodes[i].setting = DP_ENCRYPT_ALWAYS;
+		p->size_max = 0;
+		str_set(&p->tunnel, DOCTOR_WAY_SILENT);
+		str_set(&p->encryption, DOCTOR_WAY_SILENT);
+	}
+	EXPECT("error encrypt n2 n3\n");
+	free(found(&all));
+	assert_true(strstr(all, "UDP port 4790") && !strstr(all, "4789"));
+
+	/* pairs_find tells of the reported states. A pair in clear has sent its probes to the tunnel's port. */
+	*LIST_ADD(&nodes[2].pairs.listed) = (struct dp_pair_status){ nodes[1].id, DP_PAIR_SILENT };
+	EXPECT("");
+	nodes[2].pairs.listed.v[0].state = DP_PAIR_IN_CLEAR;
+	EXPECT("error tunnel n2 n3\n");
 }
 
 static void clocks(void **)
@@ -411,6 +433,7 @@ int main(void)
 		FINDS(firewalls),
 		FINDS(black_hole),
 		FINDS(keys),
+		FINDS(an_encrypted_pair_needs_one_port),
 		FINDS(routers_that_translate),
 		FINDS(control_rules),
 		FINDS(own_problems),
