@@ -8,19 +8,20 @@
 #include "base/os/io.h"
 
 /* This node counts too, and hears itself. */
-static bool are_most(const struct fence_watch *w, size_t witnesses)
-{
-	return witnesses * 2 > w->witnesses + 1;
-}
-
-bool fence_watch_step(struct fence_watch *w, int64_t now)
+bool fence_most_are_silent(const struct fence_watch *w, int64_t now)
 {
 	size_t silent = 0;
 	for (size_t i = 0; i < w->witnesses; i++)
 		silent += !w->heard[i] || now - w->heard[i] > FENCE_SILENCE_NS;
+	return silent * 2 > w->witnesses + 1;
+}
 
-	w->armed = w->armed || (w->witnesses && !are_most(w, silent));
-	return w->armed && are_most(w, silent) && now - w->began > FENCE_SILENCE_NS;
+bool fence_watch_step(struct fence_watch *w, int64_t now)
+{
+	bool silent = fence_most_are_silent(w, now);
+
+	w->armed = w->armed || (w->witnesses && !silent);
+	return w->armed && silent && now - w->began > FENCE_SILENCE_NS;
 }
 
 uint64_t fence_read_number(const char *path)

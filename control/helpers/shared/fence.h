@@ -11,6 +11,8 @@
  *   ending/    the daemon's: the pid of each of those that has had its stop signal. It is spared while it has no network.
  *   thawed     the daemon's: the generation whose freeze the owner has ended
  *   lock       mesh-fence has it while it runs
+ *   successor  a second mesh-fence locks the byte FENCE_WAITS while it waits for "lock", and FENCE_READY once it hears the
+ *              witnesses. The daemon then kills the first one.
  *   armed      the generation that mesh-fence enforces
  *   frozen     the generation under which it has frozen the tasks. It keeps them so, also when the witnesses are back.
  *   released   "frozen" gets this name when the order releases it. The daemon then thaws or kills each task, and removes it.
@@ -32,9 +34,12 @@
 #define FENCE_ENDING "ending"
 #define FENCE_THAWED "thawed"
 #define FENCE_LOCK "lock"
+#define FENCE_SUCCESSOR "successor"
 #define FENCE_ARMED "armed"
 #define FENCE_FROZEN "frozen"
 #define FENCE_RELEASED "released"
+
+enum fence_byte { FENCE_WAITS, FENCE_READY };
 
 #define FENCE_WITNESSES_MAX 32
 #define FENCE_ROUND_NS (250 * NS_PER_MS)  /* between probes */
@@ -52,6 +57,7 @@ struct fence_watch {
 	bool armed;                         /* most nodes have answered once, or the leader relies on that */
 };
 
+bool fence_most_are_silent(const struct fence_watch *w, int64_t now);
 /* Arms the watch when it may. True: most nodes are silent, so the tasks must freeze. */
 bool fence_watch_step(struct fence_watch *w, int64_t now);
 /* The number that a file begins with; 0: there is no such file. */

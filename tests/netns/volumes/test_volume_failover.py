@@ -3,8 +3,10 @@
 
     n1 (manager)    n2 (has the volumes)    n3
 """
+import fcntl
 import os
 import signal
+import struct
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -177,6 +179,35 @@ def test_the_owner_ends_a_freeze_without_a_leader(lab: Lab) -> None:
     lab.verb("start", 1)
     lab.wait_nodes()
     wait_for(lambda: "can take over by itself" in doctor(lab), 30, "the fence", every=0.5)
+
+
+def fence_pid(lab: Lab, file: str = "lock") -> int:
+    """The process that has locked this file of n2's fence, or 0."""
+    flock = "hhqqi4x"
+    with open(f"/run/mesh/{lab.name}/n2/fence/{file}") as f:
+        kind, *_, pid = struct.unpack(flock, fcntl.fcntl(f, fcntl.F_GETLK, struct.pack(flock, fcntl.F_WRLCK, os.SEEK_SET, 0, 0, 0)))
+    return 0 if kind == fcntl.F_UNLCK else int(pid)
+
+
+def test_a_daemon_replaces_the_fence_only_while_the_witnesses_answer(lab: Lab) -> None:
+    """The fence of an earlier release would probe in clear, and so freeze the tasks of a node that encrypts."""
+    create(lab, 3, {"db": [",volume-label=mesh.copies.max-age=1h"]})
+    first = fence_pid(lab)
+    lab.verb("stop", 2)
+    lab.verb("start", 2)
+    wait_for(lambda: fence_pid(lab) not in (0, first), 20, "another fence")
+    wait_writes(lab, 2, "db")
+
+    second = fence_pid(lab)
+    lab.verb("kill", 2)
+    lab.verb("cut", 2)
+    lab.verb("start", 2)
+    wait_for(lambda: fence_pid(lab, "successor") and "mesh_volumes_frozen 1" in lab.raw(2, "GET", "/metrics")[1].decode(), 30, "the freeze", every=0.2)
+    assert fence_pid(lab) == second
+    lab.verb("heal", 2)
+    wait_for(lambda: fence_pid(lab) not in (0, second), 20, "the successor to take over")
+    wait_for(lambda: "mesh_volumes_frozen 0" in lab.raw(2, "GET", "/metrics")[1].decode(), 40, "the end of the freeze", every=0.2)
+    lab.wait_nodes()
 
 
 def test_a_task_that_has_had_its_stop_signal_finishes(lab: Lab) -> None:

@@ -231,6 +231,40 @@ static const struct confine rights = {
 		 "rename renameat renameat2 socket bind connect setsockopt ioctl",
 };
 
+static void probe_and_wait(struct fence *f)
+{
+	open_prober(f);
+	send_probes(f);
+	(void)poll(NULL, 0, (int)(FENCE_ROUND_NS / NS_PER_MS));
+}
+
+static bool lock_byte(int fd, enum fence_byte byte)
+{
+	return !fcntl(fd, F_SETLK, &(struct flock){ .l_type = F_WRLCK, .l_start = byte, .l_len = 1 });
+}
+
+/*
+ * While another mesh-fence runs, this one only probes. It asks for the other's end when it knows from answers of its own how
+ * long the tasks may go on, so the change delays no freeze. Returns false if it is not needed.
+ */
+static bool take_lock(struct fence *f, int lock, int successor)
+{
+	while (fcntl(lock, F_SETLK, &(struct flock){ .l_type = F_WRLCK })) {
+		if (!lock_byte(successor, FENCE_WAITS) || !read_order(f))
+			return false;
+
+		read_answers(f);
+		if (!fence_most_are_silent(&f->watch, now_ns()) && !lock_byte(successor, FENCE_READY))
+			return false;
+		probe_and_wait(f);
+	}
+
+	/* The other one may have armed this generation meanwhile. */
+	if (f->generation && fence_read_number(FENCE_ARMED) == f->generation)
+		f->watch.armed = true;
+	return true;
+}
+
 int fence_main(const char *dir)
 {
 	static struct fence f;
@@ -239,22 +273,24 @@ int fence_main(const char *dir)
 		return 1;
 
 	int lock = open(FENCE_LOCK, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-	if (lock < 0 || fcntl(lock, F_SETLK, &(struct flock){ .l_type = F_WRLCK }))
+	int successor = open(FENCE_SUCCESSOR, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	if (lock < 0 || successor < 0)
 		return 1;
 	if (getrandom(&f.key, sizeof(f.key), 0) != sizeof(f.key))
 		return 1;
 
 	raise_priority();
 	confine(&rights);
+	if (!take_lock(&f, lock, successor))
+		return 1;
+	close(successor);
 	f.frozen = fence_read_number(FENCE_FROZEN);
 
 	while (read_order(&f)) {
 		read_answers(&f);
 		if (!decide(&f))
 			break;
-		open_prober(&f);
-		send_probes(&f);
-		(void)poll(NULL, 0, (int)(FENCE_ROUND_NS / NS_PER_MS));
+		probe_and_wait(&f);
 	}
 	return 0;
 }

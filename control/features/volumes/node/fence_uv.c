@@ -3,6 +3,8 @@
 
 #include <fcntl.h>
 #include <inttypes.h>
+#include <signal.h>
+#include <sys/pidfd.h>
 
 #include "base/os/fs.h"
 #include "base/os/log.h"
@@ -23,6 +25,7 @@ struct fence {
 	struct wire_fence order; /* Its generation is 0 until this daemon gets an order. */
 	bool written;            /* The files have that order. */
 	bool frozen, failed;     /* The last poll found these, so they have been logged. */
+	pid_t inherited;         /* An earlier daemon has started this mesh-fence, which may be of another build. */
 	char tunnel[DP_TUNNEL_TEXT_MAX];
 };
 
@@ -196,14 +199,21 @@ static void release_if_due(struct fence *f)
 
 /* ---- the program ---- */
 
+/* Returns the process that has locked this byte of the file: 0 for none, and -1 for one outside this pid namespace. */
+static pid_t holder_of(const struct fence *f, const char *file, off_t byte)
+{
+	struct flock lock = { .l_type = F_WRLCK, .l_start = byte, .l_len = 1 };
+	CLEAN_FREE char *path = fenced_path(f->env.agent, file, NULL);
+	CLEAN_CLOSE int fd = open(path, O_RDWR | O_CLOEXEC);
+	if (fd < 0 || fcntl(fd, F_GETLK, &lock) || lock.l_type == F_UNLCK)
+		return 0;
+	return lock.l_pid ?: -1;
+}
+
+/* The order of the questions matters, because a successor takes the lock before it gives up its own. */
 static bool program_runs(const struct fence *f)
 {
-	struct flock lock = { .l_type = F_WRLCK };
-	CLEAN_FREE char *path = fenced_path(f->env.agent, FENCE_LOCK, NULL);
-	CLEAN_CLOSE int fd = open(path, O_RDWR | O_CLOEXEC);
-	if (fd < 0 || fcntl(fd, F_GETLK, &lock))
-		return false;
-	return lock.l_type != F_UNLCK;
+	return holder_of(f, FENCE_SUCCESSOR, FENCE_WAITS) || holder_of(f, FENCE_LOCK, 0);
 }
 
 static int start_program(const struct fence *f, struct mesh_err *err)
@@ -217,6 +227,25 @@ static int start_program(const struct fence *f, struct mesh_err *err)
 	int rc = child_start_detached(f->env.loop, &(struct spawn){ shim, argv, env, .fds = no_pipes, .n_fds = 1 });
 	if (rc)
 		return mesh_fail(err, rc, "cannot start %s", shim);
+	return 0;
+}
+
+/* Starts a successor for an inherited program, and kills the program whose successor is ready. */
+static int replace_program(const struct fence *f, struct mesh_err *err)
+{
+	pid_t waiting = holder_of(f, FENCE_SUCCESSOR, FENCE_WAITS);
+	pid_t running = holder_of(f, FENCE_LOCK, 0);
+	if (running <= 0 || running == waiting)
+		return 0;
+	if (!waiting)
+		return running == f->inherited ? start_program(f, err) : 0;
+	if (!holder_of(f, FENCE_SUCCESSOR, FENCE_READY))
+		return 0;
+
+	/* The pid may have been used again before it was opened. */
+	CLEAN_CLOSE int pidfd = pidfd_open(running, 0);
+	if (pidfd >= 0 && holder_of(f, FENCE_LOCK, 0) == running && !pidfd_send_signal(pidfd, SIGKILL, NULL, 0))
+		log_info("replaced the fence of an earlier daemon pid=%d", running);
 	return 0;
 }
 
@@ -237,7 +266,7 @@ static int reconcile(struct fence *f, bool running, struct mesh_err *err)
 		return err->code;
 
 	if (running)
-		return 0;
+		return replace_program(f, err);
 	if (has_volumes(f) || read_number(f, FENCE_FROZEN))
 		return start_program(f, err);
 	return 0;
@@ -279,6 +308,7 @@ struct fence *fence_open(const struct fence_env *env)
 {
 	struct fence *f = XNEW(struct fence);
 	f->env = *env;
+	f->inherited = holder_of(f, FENCE_LOCK, 0);
 	(void)uv_timer_init(env->loop, &f->timer); /* It cannot fail. */
 
 	if (read_number(f, FENCE_ORDER))
