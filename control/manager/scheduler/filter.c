@@ -234,6 +234,12 @@ static enum sched_filter check_lans(const struct ask *a, const struct md_node *n
 	return !s->has_room || s->has_room(s->room_arg, a->like, node, why) ? SCHED_OK : SCHED_ADDRESSES;
 }
 
+static bool avoids_cut_off(const struct ask *a)
+{
+	const struct md_task *t = a->like;
+	return !a->sched->last_resort && !ID_EMPTY(t->service) && (t->spec.networks.n || t->endpoint.ports.n);
+}
+
 enum sched_filter ask_dynamic(const struct ask *a, const struct snode *n, uint32_t of_service)
 {
 	if (a->cpu && n->cpu_used + a->cpu > n->cpu)
@@ -246,6 +252,8 @@ enum sched_filter ask_dynamic(const struct ask *a, const struct snode *n, uint32
 	if (a->rare && ports_taken(a->sched, a->like, n, who))
 		return SCHED_HOST_PORT;
 	if (a->secret && !n->node->description.wireguard.n)
+		return SCHED_ENCRYPTION;
+	if (n->cut_off && avoids_cut_off(a))
 		return SCHED_ENCRYPTION;
 	enum sched_filter lack = a->drivers.len ? driver_needs_check(&a->drivers, n->node, NULL) : SCHED_OK;
 	if (lack != SCHED_OK)

@@ -107,7 +107,7 @@ void sched_free(struct sched *s)
 	}
 	vec_fini_with(&s->by_tasks, bits_fini);
 	bits_fini(&s->ready);
-	bits_fini(&s->nearly_full);
+	bits_fini(&s->last_resorts);
 	fits_free(s);
 	vec_fini(&s->nodes);
 	map_fini(&s->node_index);
@@ -150,13 +150,24 @@ static void set_ready(struct sched *s, uint32_t index, bool ready)
 		bits_clear(&s->ready, index);
 }
 
-static void set_disk(struct sched *s, uint32_t index, const struct md_disk *disk)
+/* The worst pair is listed first. Silence alone may be the other node's fault. */
+static bool is_cut_off(const struct md_node *node)
 {
-	s->nodes.data[index].disk = disk ? (uint8_t)disk->state : MD_DISK_OK;
-	if (s->nodes.data[index].disk == MD_DISK_NEARLY_FULL)
-		bits_set(&s->nearly_full, index);
+	const struct dp_pairs *pairs = &node->description.pairs;
+	return sched_cannot_encrypt(node) && pairs->listed.n && pairs->listed.v[0].state == DP_PAIR_SILENT;
+}
+
+static void set_faults(struct sched *s, uint32_t index)
+{
+	struct snode *n = &s->nodes.data[index];
+	const struct md_disk *disk = n->node ? n->node->description.disk : NULL;
+
+	n->disk = disk ? (uint8_t)disk->state : MD_DISK_OK;
+	n->cut_off = n->node && is_cut_off(n->node);
+	if (n->disk == MD_DISK_NEARLY_FULL || n->cut_off)
+		bits_set(&s->last_resorts, index);
 	else
-		bits_clear(&s->nearly_full, index);
+		bits_clear(&s->last_resorts, index);
 }
 
 void sched_last_resort(struct sched *s, bool on)
@@ -166,7 +177,7 @@ void sched_last_resort(struct sched *s, bool on)
 
 bool sched_has_last_resort(const struct sched *s)
 {
-	return s->nearly_full.count > 0;
+	return s->last_resorts.count > 0;
 }
 
 /* The index of a node; a task may be put before its node. */
@@ -192,7 +203,7 @@ void sched_node_put(struct sched *s, const struct md_node *node)
 	n->cpu = node->description.resources.nano_cpus;
 	n->memory = node->description.resources.memory_bytes;
 	set_ready(s, slot, node->status.state == MD_NODE_READY && md_node_available(node) == MD_AVAIL_ACTIVE);
-	set_disk(s, slot, node->description.disk);
+	set_faults(s, slot);
 	fits_node_changed(s, slot);
 }
 
@@ -213,7 +224,7 @@ void sched_node_del(struct sched *s, const char *id)
 	sch_free(&md_node_schema, n->node);
 	n->node = NULL;
 	set_ready(s, index, false);
-	set_disk(s, index, NULL);
+	set_faults(s, index);
 	fits_node_changed(s, index);
 }
 

@@ -24,6 +24,7 @@ struct snode {
 	struct md_node *node; /* NULL: removed; the entry stays for its tasks */
 	bool ready;
 	enum md_disk_state disk;
+	bool cut_off;        /* from nodes that accept only encrypted packets */
 	int64_t cpu, memory; /* of the machine */
 	int64_t cpu_used, memory_used;
 	uint32_t tasks;                          /* number of wanted tasks */
@@ -60,7 +61,7 @@ struct sched {
 	struct mesh_rng *rng;
 	struct VEC(struct snode) nodes;
 	struct bits ready;
-	struct bits nearly_full;
+	struct bits last_resorts;
 	bool last_resort;
 	struct VEC(struct bits) by_tasks; /* number of wanted tasks -> nodes with that number */
 	struct map fits;                  /* placement as text -> struct fit */

@@ -64,10 +64,11 @@ bool sched_cannot_serve(const struct sched *s, const struct md_node *node, const
 
 /*
  * A node whose disk is nearly full takes tasks of services only while last resort is on, and one whose disk is full takes
- * none. No batch may be in use when it is switched.
+ * none. A node that is cut off from another because it can encrypt no longer is a last resort for tasks with networks or
+ * ports. No batch may be in use when it is switched.
  */
 void sched_last_resort(struct sched *s, bool on);
-/* Has any node a disk that is nearly full? */
+/* Does any node take tasks only as a last resort? */
 bool sched_has_last_resort(const struct sched *s);
 
 void sched_task_put(struct sched *s, const struct md_task *t);

@@ -335,7 +335,7 @@ static void place_spec(struct orch *orch, const struct pick *v, size_t n)
 		sched_task_put(orch->sched, e->value);
 }
 
-/* Tries tasks of one spec that have found no node again, with the nodes whose disks are nearly full. */
+/* Tries tasks of one spec that have found no node again, with the nodes that are a last resort. */
 static void place_last_resort(struct orch *orch, const struct pick *v, size_t n)
 {
 	const struct md_service *svc = store_get(orch->s, STORE_SERVICE, v[0].t->service.s);

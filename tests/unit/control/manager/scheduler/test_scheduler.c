@@ -580,6 +580,48 @@ static void test_encrypted(void **)
 	sched_free(s);
 }
 
+static bool has_place(struct sched *s, struct md_task *t)
+{
+	struct sched_batch *b = sched_batch_new(s, t, 0);
+	bool placed = sched_place(b, t);
+	sched_batch_free(b);
+	sched_task_del(s, t->meta.id);
+	t->node = (node_id){ 0 };
+	return placed;
+}
+
+static void test_a_node_that_is_cut_off_is_a_last_resort(void **)
+{
+	struct mesh_rng r;
+	mesh_rng_seed(&r, 1);
+	struct sched *s = sched_new(&r);
+	struct md_node *n = new_node("n0", 8, 8 * GIB, NULL);
+	struct md_task *t = new_task("t", "web"), *alone = new_task("a", "job");
+	str_set(&LIST_ADD(&t->spec.networks)->target, "open");
+
+	LIST_ADD(&n->description.pairs.listed)->state = DP_PAIR_SILENT;
+	sched_node_put(s, n);
+	assert_true(has_place(s, t)); /* The other node may be at fault. */
+
+	str_set(&n->description.clear_why, "the nft driver cannot");
+	sched_node_put(s, n);
+	assert_false(has_place(s, t));
+	assert_true(has_place(s, alone));
+	assert_true(sched_has_last_resort(s));
+	sched_last_resort(s, true);
+	assert_true(has_place(s, t));
+	sched_last_resort(s, false);
+
+	n->description.pairs.listed.v[0].state = DP_PAIR_IN_CLEAR;
+	sched_node_put(s, n);
+	assert_true(has_place(s, t));
+
+	sch_free(&md_node_schema, n);
+	free_task(t);
+	free_task(alone);
+	sched_free(s);
+}
+
 static void test_confirm(void **)
 {
 	struct mesh_rng r;
@@ -676,6 +718,7 @@ int main(void)
 		cmocka_unit_test(test_generic_resources),
 		cmocka_unit_test(test_explanations),
 		cmocka_unit_test(test_encrypted),
+		cmocka_unit_test(test_a_node_that_is_cut_off_is_a_last_resort),
 		cmocka_unit_test(test_constraints),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
