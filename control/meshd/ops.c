@@ -28,13 +28,19 @@ static struct store *op_store(void *arg)
 	return m->manager ? manager_store(m->manager) : NULL;
 }
 
+static const char *local_state(const struct meshd *m)
+{
+	if (m->locked)
+		return "locked";
+	if (m->in_swarm && !m->st.joining)
+		return "active";
+	return m->in_swarm || m->busy ? "pending" : "inactive";
+}
+
 static void op_local(void *arg, struct api_local_state *out)
 {
 	struct meshd *m = arg;
-	*out = (struct api_local_state){ .state = m->locked     ? "locked"
-		                                  : m->in_swarm ? "active"
-		                                  : m->busy     ? "pending"
-		                                                : "inactive",
+	*out = (struct api_local_state){ .state = local_state(m),
 		                         .error = m->error,
 		                         .manager = m->manager && store_cluster(manager_store(m->manager)),
 		                         .node_id = m->in_swarm ? m->st.node.s : "",

@@ -48,6 +48,8 @@ const char *address_excludes(const struct md_address *a, const struct md_node *n
 	struct constraints c;
 	if (!n->description.hostname)
 		return "has never connected";
+	if (n->joining)
+		return "has not completed its join";
 	if (!a->routed && !address_is_on_link(n, a->addr))
 		return "is not on its link";
 	bool meets = !constraints_parse(&a->constraints, &c, NULL) && constraints_unmet(&c, n) < 0;

@@ -78,7 +78,8 @@ static bool fill_node(const struct store *s, const struct world_ref *ref, void *
 {
 	struct dp_node *o = ((struct dp_change *)change)->node;
 	const struct md_node *n = store_get(s, STORE_NODE, ref->id);
-	if (!n)
+	/* Without a key a joining node has nothing to test, and the others would lower their MTU in vain. */
+	if (!n || (n->joining && !n->description.wireguard.n))
 		return false;
 	const char *addr = md_node_data_path(n);
 	if (!addr || !*addr)

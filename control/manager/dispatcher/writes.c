@@ -140,8 +140,8 @@ static void write_node(const struct disp *d, struct session *s, struct store_tx 
 	int want = s->is.stage == PRESENCE_DOWN   ? MD_NODE_DOWN
 	           : s->is.stage == PRESENCE_AWAY ? MD_NODE_DISCONNECTED
 	                                          : MD_NODE_READY;
-	if (s->is.heard_at == PRESENCE_NEVER)
-		want = n->status.state; /* joined, but never connected: its state stays as created */
+	if (s->is.heard_at == PRESENCE_NEVER || n->joining)
+		want = n->status.state; /* It has never connected, or may yet be refused: its state stays as created. */
 	/* A message of others, such as why the node was demoted, stays while its state does. */
 	enum cause cause = cause_of(s, n, want);
 	bool ours = n->status.cause == CAUSE_NO_HEARTBEAT || n->status.cause == CAUSE_TOO_OLD ||

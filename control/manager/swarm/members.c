@@ -37,7 +37,7 @@ void members_renew(struct store_tx *tx, const struct md_node *n, struct mesh_rng
 /* Updates the manager status of a node that is to become, is or was a manager. */
 static void describe(struct store_tx *tx, const struct members_view *v, const struct md_node *n, struct mesh_rng *rng)
 {
-	bool wanted = n->spec.role == MD_ROLE_MANAGER;
+	bool wanted = n->spec.role == MD_ROLE_MANAGER && !n->joining;
 	struct md_node *e;
 	if (wanted && !n->manager) {
 		members_renew(tx, n, rng);
@@ -107,7 +107,7 @@ static void keep_one(struct store_tx *tx, const struct members_view *v)
 {
 	const struct store *s = store_tx_base(tx);
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
-		if (n->spec.role == MD_ROLE_MANAGER)
+		if (n->spec.role == MD_ROLE_MANAGER && !n->joining)
 			return;
 	const struct md_node *self = node_of(s, v->self);
 	if (!self)

@@ -30,6 +30,7 @@ static const struct session_ops session_ops = {
 	.on_roots = certificate_follow,
 	.on_first_welcome = cluster_welcomed,
 	.on_role = role_follow,
+	.on_refused = cluster_refused,
 };
 
 void cluster_set_callbacks(struct meshd *m)

@@ -21,5 +21,7 @@ void cluster_undo(struct meshd *m);
 void cluster_leads(struct meshd *m);
 /* Called at the first welcome of a session: a worker's join is complete. */
 void cluster_welcomed(struct meshd *m);
+/* Called when the leader has removed this node while it was joining: the node leaves, also after a restart of its daemon. */
+void cluster_refused(struct meshd *m, const struct mesh_err *why);
 /* Called when this manager's store is up to date: a manager's join is complete as soon as it votes. */
 void cluster_managed(struct meshd *m);

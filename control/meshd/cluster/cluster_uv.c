@@ -8,6 +8,7 @@
 #include "control/model/unsure.h"
 #include "control/loop/handle_uv.h"
 #include "control/manager/swarm/bootstrap.h"
+#include "control/manager/swarm/joins.h"
 #include "control/meshd/cluster/certificate.h"
 #include "control/meshd/cluster/cluster.h"
 #include "control/meshd/cluster/force_new_cluster.h"
@@ -29,12 +30,13 @@
 #define ALREADY                                                                                                        \
 	"This node is already part of a swarm. Use \"docker swarm leave\" to leave this swarm and join another one."
 #define JOIN_TIMEOUT_MS 20000
+#define JOIN_POLL_MS 100
 #define HAND_OVER_MS 5000
 
 /* An init, join or leave; one at a time. */
 struct step {
 	struct meshd *m;
-	api_done done;
+	api_done done; /* NULL: the request went to an earlier daemon */
 	void *arg;
 	uv_timer_t timeout;
 	bool timed, manager;
@@ -42,9 +44,9 @@ struct step {
 	char outside[64];         /* join: the address of the router that this node is behind, or empty */
 	struct str_list remotes;  /* join: the addresses of managers, */
 	size_t tried;             /* how many of them were tried, */
-	struct mesh_err failures; /* and why in vain */
+	struct mesh_err failures; /* and why in vain; leave: why the join has failed, if that is its cause */
 	char *token;
-	uint64_t until;            /* end of the wait for a vote or another leader, uv_now */
+	uint64_t until;            /* end of the wait for a welcome, a vote or another leader, uv_now */
 	struct md_cluster cluster; /* init: objects of the first commit */
 	struct md_node node;
 };
@@ -68,7 +70,8 @@ static void step_end(struct step *s, int code, const char *text, const struct me
 	if (s->token)
 		mesh_wipe(s->token, strlen(s->token));
 	free(s->token);
-	s->done(s->arg, code, text, err);
+	if (s->done)
+		s->done(s->arg, code, text, err);
 	if (s->timed)
 		handle_close_free(&s->timeout, s);
 	else
@@ -330,11 +333,44 @@ static void on_join_session_closed(void *arg)
 	port_stop(s->m, on_join_parts_stopped, s);
 }
 
-static void on_join_timeout(uv_timer_t *t)
+static void leave_session(struct step *s);
+
+/* The data plane has started, so the node leaves as any other does. */
+static void abandon_join(struct step *s, int code, const char *why)
+{
+	s->failures = MESH_ERR(code, "%s", why);
+	log_warn("could not join the swarm reason=\"%s\"", why);
+	if (s->timed)
+		uv_timer_stop(&s->timeout);
+	s->m->leaving = true;
+	leave_session(s);
+}
+
+void cluster_refused(struct meshd *m, const struct mesh_err *why)
+{
+	if (m->stopping || (m->busy && !joining))
+		return;
+	abandon_join(joining ? TAKE(joining) : step_new(m, NULL, NULL), MESH_E_INVALID, why->msg);
+}
+
+/* The leader has a limit of its own for a node that it lets wait, so this one counts only if there is no leader. */
+static void on_awaiting_welcome(uv_timer_t *t)
 {
 	struct step *s = CONTAINER_OF(t, struct step, timeout);
-	joining = NULL;
-	session_close(TAKE(s->m->session), false, on_join_session_closed, s);
+	struct meshd *m = s->m;
+	struct mesh_err err = { 0 };
+	uint64_t now = uv_now(t->loop);
+
+	if (m->st.joining && m->stopping) {
+		step_end(TAKE(joining), mesh_fail_unsure(&err, MESH_E_CLOSED, "the daemon stops"), NULL, &err);
+	} else if (m->st.joining && now >= s->until + JOINS_LIMIT_NS / NS_PER_MS) {
+		abandon_join(TAKE(joining), MESH_E_TIMEOUT,
+		             "the leader was lost while it tested the encryption to this node: join again");
+	} else if (!m->st.joining && now >= s->until) {
+		joining = NULL;
+		uv_timer_stop(t);
+		session_close(TAKE(m->session), false, on_join_session_closed, s);
+	}
 }
 
 static void join_done(struct meshd *m)
@@ -350,9 +386,12 @@ static void join_done(struct meshd *m)
 /* A node that joins as a manager has joined when its store is up to date and it votes (cluster_managed). */
 void cluster_welcomed(struct meshd *m)
 {
-	if (joining)
-		joining->welcomed = true;
-	if (joining && !joining->manager)
+	if (!joining)
+		return;
+
+	joining->welcomed = true;
+	joining->until = uv_now(m->loop) + JOIN_TIMEOUT_MS;
+	if (!joining->manager)
 		join_done(m);
 }
 
@@ -436,7 +475,8 @@ static void on_joined(void *arg, int code, const struct ca_joined *j, const stru
 	joining = s;
 	s->timed = true;
 	uv_timer_init(m->loop, &s->timeout);
-	uv_timer_start(&s->timeout, on_join_timeout, JOIN_TIMEOUT_MS, 0);
+	s->until = uv_now(m->loop) + JOIN_TIMEOUT_MS;
+	uv_timer_start(&s->timeout, on_awaiting_welcome, JOIN_POLL_MS, JOIN_POLL_MS);
 	m->session = session_open(m);
 }
 
@@ -500,8 +540,10 @@ static void on_purged(void *arg)
 	network_alone(m->network);
 	m->error[0] = '\0';
 	m->leaving = false;
+	if (!s->done)
+		snprintf(m->error, sizeof(m->error), "%.*s", (int)sizeof(m->error) - 1, s->failures.msg);
 	log_info("left the swarm");
-	step_end(s, 0, NULL, NULL);
+	step_end(s, s->failures.code, NULL, s->failures.code ? &s->failures : NULL);
 }
 
 static void on_manager_closed(void *arg)

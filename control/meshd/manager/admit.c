@@ -6,6 +6,7 @@
 #include "base/os/log.h"
 #include "base/core/mem.h"
 #include "base/net/underlay.h"
+#include "control/manager/swarm/joins.h"
 #include "control/manager/swarm/members.h"
 #include "control/manager/raft/raft.h"
 #include "control/manager/store/restoring.h"
@@ -138,6 +139,14 @@ static int ca_check_token(void *arg, const char *token, struct mesh_err *err)
 	                 "join-token worker)");
 }
 
+static bool may_wait(const struct store *s, const struct ca_join_request *r)
+{
+	char seen[64];
+	uint16_t port;
+	bool has_source = r->remote_addr && !net_addr_parse(r->remote_addr, 0, seen, sizeof(seen), &port, NULL);
+	return joins_may_wait(s, r->self.advertise, r->self.data_path, has_source ? seen : NULL);
+}
+
 static void ca_decide(void *arg, const struct ca_join_request *r, struct ca_join_pending *p)
 {
 	struct manager *mgr = arg;
@@ -173,6 +182,7 @@ static void ca_decide(void *arg, const struct ca_join_request *r, struct ca_join
 	n->spec.role = manager ? MD_ROLE_MANAGER : MD_ROLE_WORKER;
 	str_set(&n->status.addr, j->addr);
 	n->joined_turn = md_encrypt_turn(store_cluster(mgr->store));
+	n->joining = may_wait(mgr->store, r);
 	if (restoring_is_unfinished(mgr->store))
 		restoring_pause(n);
 	manager_commit(mgr, tx, on_known, j);

@@ -87,7 +87,8 @@ static void send_welcome(struct agent_session *s)
 {
 	const struct md_node *n = store_get(s->mgr->store, STORE_NODE, s->node.s);
 	struct wire_welcome w = { .role = n && n->manager ? WIRE_ROLE_MANAGER : WIRE_ROLE_WORKER,
-		                  .member = n && n->manager ? n->manager->raft_id : 0 };
+		                  .member = n && n->manager ? n->manager->raft_id : 0,
+		                  .joining = n && joins_waits(&s->mgr->joins, n) };
 	fill_welcome(s->mgr, &w);
 	rpc_session_send(s->conn, WIRE_WELCOME, &w);
 	sch_clear(&wire_welcome_schema, &w);
@@ -97,6 +98,13 @@ void manager_welcome_all(struct manager *mgr)
 {
 	MAP_FOREACH(&mgr->sessions, e)
 		send_welcome(e->value);
+}
+
+void manager_welcome(struct manager *mgr, const char *node)
+{
+	struct agent_session *s = map_get(&mgr->sessions, node);
+	if (s)
+		send_welcome(s);
 }
 
 static void name_leader(struct agent_session *s)
@@ -189,23 +197,31 @@ static void on_refusal_due(struct rpc_request *delay, const struct mesh_err *)
 	net_close(r->s->conn, &r->why);
 }
 
-static void on_hello(struct agent_session *s, const struct wire_hello *h)
+static void refuse_late(struct agent_session *s, const struct mesh_err *why)
 {
 	static const struct rpc_request_ops ops = { on_refusal_due };
+	s->refusal = XNEW(struct late_refusal);
+	*s->refusal = (struct late_refusal){ .s = s, .why = *why };
+	rpc_request_start(&s->mgr->refusals, &s->refusal->delay, &ops, REFUSAL_DELAY_MS);
+}
+
+static void on_hello(struct agent_session *s, const struct wire_hello *h)
+{
 	struct manager *mgr = s->mgr;
 	struct mesh_err why = { 0 };
 	if (s->refusal)
 		return;
-	if (!versions_check_node(h, s->node.s, &why)) {
-		clones_hello(s, h);
-		return;
-	}
 
-	versions_refused(mgr, s->node.s, net_peer_of(s->conn)->addr, &why);
-	disp_refuse(mgr->disp, s->node.s, turns_now());
-	s->refusal = XNEW(struct late_refusal);
-	*s->refusal = (struct late_refusal){ .s = s, .why = why };
-	rpc_request_start(&mgr->refusals, &s->refusal->delay, &ops, REFUSAL_DELAY_MS);
+	if (versions_check_node(h, s->node.s, &why)) {
+		versions_refused(mgr, s->node.s, net_peer_of(s->conn)->addr, &why);
+		disp_refuse(mgr->disp, s->node.s, turns_now());
+		refuse_late(s, &why);
+	} else if (joins_greet(&mgr->joins, mgr->store, s->node.s, &h->description, turns_now(), &why)) {
+		versions_refused(mgr, s->node.s, net_peer_of(s->conn)->addr, &why);
+		refuse_late(s, &why);
+	} else {
+		clones_hello(s, h);
+	}
 }
 
 static int on_session_message(struct agent_session *s, const uint8_t *p, size_t n, struct mesh_err *err)

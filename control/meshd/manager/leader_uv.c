@@ -151,6 +151,23 @@ static void step_dispatcher(struct manager *mgr, struct store_tx *tx)
 		         (long long)(disp_config_of(manager_heartbeat_ns(mgr)).doubt_ns / NS_PER_SEC));
 }
 
+static bool is_connected(void *arg, const char *node)
+{
+	return map_has(&((const struct manager *)arg)->sessions, node);
+}
+
+static bool is_known(void *arg, const char *node)
+{
+	return disp_acknowledged(((const struct manager *)arg)->disp, 'N', node);
+}
+
+static void step_joins(struct manager *mgr, struct store_tx *tx)
+{
+	const struct joins_view view = { is_connected, is_known, mgr, &mgr->m->rng };
+	int64_t at = joins_step(&mgr->joins, tx, &view, turns_now());
+	mgr->disp_at = MIN(mgr->disp_at, at);
+}
+
 static void decide(struct manager *mgr)
 {
 	struct turn_piece piece;
@@ -164,6 +181,7 @@ static void decide(struct manager *mgr)
 		members_pass(mgr, tx);
 	roots_pass(mgr, tx);
 	int64_t jobs_at = jobs_pass(mgr->jobs, tx);
+	step_joins(mgr, tx);
 	mgr->orch_at = MIN(mgr->orch_at, jobs_at);
 	if (store_tx_changes(tx)) {
 		CLEAN_BUF struct buf cmd = { 0 };
@@ -243,6 +261,8 @@ static void on_store(void *arg, const struct store_event *ev)
 	if (ev->object != STORE_NODE)
 		return;
 	mgr->members_at = 0;
+	if (was && is && was->joining && !is->joining)
+		manager_welcome(mgr, is->meta.id);
 	if (!was || !is ||
 	    !sch_equal(&md_manager_status_schema, was->manager ? was->manager : &none,
 	               is->manager ? is->manager : &none))
@@ -345,6 +365,7 @@ static void cease_to_lead(struct manager *mgr)
 	jobs_close(TAKE(mgr->jobs));
 	orch_free(TAKE(mgr->orch));
 	disp_free(TAKE(mgr->disp));
+	joins_fini(&mgr->joins);
 	log_warn("this node does not lead the swarm any more");
 	agents_send_elsewhere(mgr);
 	mgr->m->manager_ops->on_leads_no_more(mgr->m);

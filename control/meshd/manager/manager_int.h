@@ -5,6 +5,7 @@
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/orchestrator/orchestrator.h"
 #include "control/manager/store/standby_ages.h"
+#include "control/manager/swarm/joins.h"
 #include "control/meshd/manager/peers.h"
 #include "control/rpc/relay.h"
 
@@ -40,6 +41,7 @@ struct manager {
 	struct mux *mux;
 	struct relay relay;
 	struct standby_ages standby_ages;
+	struct joins joins;          /* while leading */
 	struct rpc_pending forwards; /* forward_uv.c */
 	struct rpc_pending tours;    /* hand_over_uv.c */
 	struct rpc_pending claims;   /* clones_uv.c */
@@ -100,6 +102,8 @@ int agents_accept(void *arg, const struct net_peer *peer, const struct net_conn_
 enum mux_sent agents_send(void *arg, const char *node, uint16_t type, uint32_t id, const void *p, size_t n);
 /* Sends every node its role, the managers' addresses and the heartbeat period. */
 void manager_welcome_all(struct manager *mgr);
+/* The same for one node, if it is connected. */
+void manager_welcome(struct manager *mgr, const char *node);
 /* This manager leads no more: names the new leader to all agents and closes their sessions. */
 void agents_send_elsewhere(struct manager *mgr);
 

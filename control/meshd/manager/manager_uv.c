@@ -370,6 +370,7 @@ static void on_timer_closed(uv_handle_t *h)
 	vec_fini(&mgr->silent);
 	map_fini(&mgr->sessions);
 	map_fini(&mgr->refused);
+	joins_fini(&mgr->joins);
 	runs_node_gone(mgr, NULL);
 	map_fini(&mgr->runs);
 	trust_fini(mgr);

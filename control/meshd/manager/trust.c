@@ -17,8 +17,13 @@ static struct rate_limit *rate_limit_of(struct agent_session *s)
 	return r;
 }
 
-static int removed(const char *node, struct mesh_err *err)
+static int removed(const struct manager *mgr, const char *node, struct mesh_err *err)
 {
+	const char *refusal = joins_refusal(&mgr->joins, node);
+	if (refusal) {
+		log_warn("refused a node that wants to join node=%s reason=\"%s\"", node, refusal);
+		return mesh_fail(err, MESH_E_FORBIDDEN, "%s", refusal);
+	}
 	return mesh_fail(err, MESH_E_FORBIDDEN,
 	                 "node %s was removed from the swarm; leave it (swarm leave --force) and join again", node);
 }
@@ -81,7 +86,7 @@ void trust_on_node(struct manager *mgr, const struct md_node *was, const struct 
 	if (is)
 		(void)mesh_fail(&err, MESH_E_FORBIDDEN, "node %s is no manager any more", is->meta.id);
 	else
-		(void)removed(was->meta.id, &err);
+		(void)removed(mgr, was->meta.id, &err);
 	for (size_t i = 0; i < mgr->open.len; i++) {
 		struct agent_session *s = mgr->open.data[i];
 		if (!s->conn || !streq(s->node.s, was->meta.id) || (is && !s->member))

@@ -41,7 +41,8 @@ SCHEMA(SF(1, ID, "node", node, 0),
        SF(16, STR, "data_path_link", data_path_home.link, 0),
        SF(17, BOOL, "moved", moved, 0),
        SF(18, STRS, "translated", translated, 0),
-       SF(19, BYTES, "hello_key", hello_key, SCH_SECRET));
+       SF(19, BYTES, "hello_key", hello_key, SCH_SECRET),
+       SF(20, BOOL, "joining", joining, 0));
 #undef T
 
 const char *state_data_path(const struct node_state *st)

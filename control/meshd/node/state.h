@@ -36,6 +36,7 @@ struct node_state {
 	bool moved;                 /* announced has changed, and some nodes may not know */
 	struct str_list translated; /* of the addresses above, those that were on no link: a router translates them */
 	struct bytes hello_key;     /* private (control/net/pair.h) */
+	bool joining;               /* as in the leader's last welcome */
 };
 extern const struct schema node_state_schema;
 

@@ -6,11 +6,13 @@
 #include "control/model/volumes/move.h"
 #include "dataplane/dp.h"
 
-/* What a session tells the daemon when a manager welcomes it, in this order. */
+/* What a session tells the daemon. A welcome calls the first three, in this order. */
 struct session_ops {
 	void (*on_roots)(struct meshd *m, const struct bytes *roots);
-	void (*on_first_welcome)(struct meshd *m);
+	void (*on_first_welcome)(struct meshd *m); /* the first one after which the node is not joining */
 	void (*on_role)(struct meshd *m, const struct wire_welcome *w);
+	/* The leader has removed the node while it was joining. The callee may close the session. */
+	void (*on_refused)(struct meshd *m, const struct mesh_err *why);
 };
 
 struct session *session_open(struct meshd *m);

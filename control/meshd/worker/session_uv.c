@@ -136,6 +136,20 @@ static void refuse_leader(struct session *s)
 	net_give_up(s->conn, &why);
 }
 
+/* A daemon that restarts must know that a refusal ends its join. */
+static void take_joining(struct meshd *m, bool joining)
+{
+	struct mesh_err err = { 0 };
+	if (m->st.joining == joining)
+		return;
+
+	m->st.joining = joining;
+	if (joining)
+		log_info("the join waits until the encryption to the other nodes works");
+	if (state_save(m->opt->state, &m->st, &err))
+		log_warn("cannot save the state of the join reason=\"%s\"", err.msg);
+}
+
 static void on_welcome(struct session *s, const struct wire_welcome *w)
 {
 	struct meshd *m = s->m;
@@ -155,8 +169,10 @@ static void on_welcome(struct session *s, const struct wire_welcome *w)
 	m->cert_life_ns = w->cert_life_ns;
 	take_managers(s, w, true);
 	m->session_ops->on_roots(m, &w->roots);
-	if (!s->welcomed)
+	/* A node that may yet be refused reports no volumes, which the leader would count on. */
+	if (!w->joining && (!s->welcomed || m->st.joining))
 		NODE_PARTS_CALL(&m->parts, welcomed, w);
+	take_joining(m, w->joining);
 	s->welcomed = true;
 	rpc_leader_welcomed(&m->leader, s->conn);
 	m->error[0] = '\0'; /* why there was no session */
@@ -174,7 +190,7 @@ static void on_welcome(struct session *s, const struct wire_welcome *w)
 	if (all.tasks.n)
 		send_message(s, WIRE_STATUS, &all);
 	sch_clear(&wire_status_schema, &all);
-	if (!s->ever_welcomed) {
+	if (!s->ever_welcomed && !w->joining) {
 		s->ever_welcomed = true;
 		m->session_ops->on_first_welcome(m);
 	}
@@ -428,6 +444,13 @@ static void on_conn_closed(void *arg, struct net_conn *, const struct mesh_err *
 		return;
 	}
 	rpc_leader_lost(&s->m->leader);
+	if (s->m->st.joining && err && err->code == MESH_E_FORBIDDEN) {
+		s->welcomed = false;
+		schedule_retry(s);
+		s->m->session_ops->on_refused(s->m, err);
+		return;
+	}
+
 	/* Log the loss of a session, the first failed attempt, and later ones only when their reason changes. */
 	char why[sizeof(s->m->error)];
 	snprintf(why, sizeof(why), "%s", mesh_err_text(err, MESH_E_CLOSED));

@@ -41,6 +41,11 @@ uint32_t md_encrypt_turn(const struct md_cluster *c)
 	return md_encrypt_setting(c) ? c->encrypt_changes + 1 : 0;
 }
 
+bool md_encrypt_knows_pairs(const struct md_node_description *d)
+{
+	return d->level >= MD_LEVEL_WITH_PAIRS;
+}
+
 struct pair_end md_pair_end(const struct md_node *n)
 {
 	return pair_end_of(md_node_data_path(n), &n->description.host_addrs);

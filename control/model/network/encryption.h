@@ -14,5 +14,7 @@ enum dp_encrypt md_encrypt_setting(const struct md_cluster *c);
                                      struct mesh_err *err);
 /* It begins with 1, and grows with each change of the setting. 0: the setting is unknown. */
 uint32_t md_encrypt_turn(const struct md_cluster *c);
+/* An earlier release cannot encrypt all traffic with a node. */
+bool md_encrypt_knows_pairs(const struct md_node_description *d);
 struct pair_end md_pair_end(const struct md_node *n);
 bool md_pair_needs_encryption(const struct md_cluster *c, const struct md_node *a, const struct md_node *b);

@@ -47,7 +47,8 @@ SCHEMA(SF(1, I64, "heartbeat_ns", heartbeat_ns, 0),
        SF(15, BOOL, "volumes", volumes, 0),
        SF(16, BOOL, "confirms", confirms, 0),
        SF(20, ID, "epoch", epoch, 0),
-       SF(21, U32, "level", level, 0));
+       SF(21, U32, "level", level, 0),
+       SF(22, BOOL, "joining", joining, 0));
 #undef T
 #define T wire_task
 SCHEMA(SF_OBJ(1, "task", task, md_task, 0),

@@ -63,6 +63,8 @@ struct wire_welcome {
 	cluster_id epoch;     /* epoch_name(); empty: not said */
 	uint32_t level;       /* the manager's store_level_known; 0.5.0 does not say it */
 	bool clone; /* another machine is this node: an empty assignment follows, then the end of the connection */
+	/* The join is not complete (control/manager/swarm/joins.h). Another welcome follows, or MESH_E_FORBIDDEN. */
+	bool joining;
 };
 
 #define WIRE_PING "ping" /* wire_call.what; answered by NET_END at once */
