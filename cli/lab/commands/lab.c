@@ -11,6 +11,7 @@
 #include "base/core/buf.h"
 #include "cli/core/api.h"
 #include "cli/core/command.h"
+#include "cli/core/encryption.h"
 #include "cli/core/format.h"
 #include "cli/core/poller.h"
 #include "cli/core/program.h"
@@ -146,6 +147,28 @@ static int wait_ready(const struct lab *l, struct mesh_err *err)
 	return rc;
 }
 
+static int stop_encrypting(const struct lab *l, struct mesh_err *err)
+{
+	struct cli s = session(l, 1);
+	int rc = swarm_set_encryption(&s, "never", err);
+
+	session_end(&s);
+	return rc < 0 ? mesh_wrap(err, rc, "n1: swarm update") : 0;
+}
+
+/* Only a running node knows whether it can encrypt. A lab's links do not leave this machine, so it can do without. */
+static int join_node(const struct lab *l, int node, const char *token, struct mesh_err *err)
+{
+	int rc = join_swarm(l, node, token, err);
+	if (!rc || !strstr(err->msg, " cannot encrypt: "))
+		return rc;
+
+	step("%s\nThe lab does that now.", err->msg);
+	*err = (struct mesh_err){ 0 };
+	rc = stop_encrypting(l, err);
+	return rc ?: join_swarm(l, node, token, err);
+}
+
 static int make_cluster(const struct lab *l, struct mesh_err *err)
 {
 	struct tokens t = { 0 };
@@ -153,7 +176,7 @@ static int make_cluster(const struct lab *l, struct mesh_err *err)
 
 	for (int k = 2; !rc && k <= l->nodes; k++) {
 		step("n%d joins as a %s", k, k <= l->managers ? "manager" : "worker");
-		rc = join_swarm(l, k, k <= l->managers ? t.manager : t.worker, err);
+		rc = join_node(l, k, k <= l->managers ? t.manager : t.worker, err);
 	}
 	if (!rc)
 		rc = wait_ready(l, err);
