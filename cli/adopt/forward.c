@@ -6,6 +6,7 @@
 #include "cli/adopt/observe.h"
 #include "cli/adopt/ports.h"
 #include "cli/adopt/prepare.h"
+#include "cli/core/encryption.h"
 #include "cli/core/units.h"
 #include "cli/machine/join.h"
 
@@ -86,6 +87,9 @@ static int join(struct host *h, struct mesh_err *err)
 	if (h->index) {
 		jset(body, "JoinToken", json_string(js(h->a->tokens, node_rank(host_node(h)) ? "Manager" : "Worker")));
 		jset(body, "RemoteAddrs", json_deep_copy(m->fleet->managers));
+	} else {
+		/* The services are stopped, so no join may be refused. Docker has sent in clear too. */
+		jset(body, "Spec.EncryptionConfig.Mode", json_string("never"));
 	}
 	return join_enter(m, h->index ? "/swarm/join" : "/swarm/init", body, err);
 }
@@ -125,6 +129,7 @@ static int form_cluster(struct adoption *a, struct mesh_err *err)
 	EACH(manager, jo(info, "Swarm.RemoteManagers"))
 		jadd_once(a->fleet.managers, js(manager, "Addr"));
 	rc = rc ?: hosts_each(a, join, err);
+	rc = rc ?: swarm_set_encryption(c, "auto", err); /* A pair that cannot switch stays in clear. */
 	if (rc)
 		return rc;
 	VEC_EACH(&a->fleet.all, struct machine, m) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/adopt/plan/plan.h"
 
+#include "base/net/ip_addr.h"
 #include "cli/adopt/plan/data.h"
 #include "cli/adopt/plan/services.h"
 #include "cli/adopt/plan/setup.h"
@@ -53,6 +54,24 @@ static void check_nodes(const json_t *survey, json_t *plan)
 		if (!streq(js(n, "Description.Platform.OS"), "linux"))
 			plan_error(plan, "node %s does not run Linux", name);
 	}
+}
+
+static void note_encryption(const json_t *survey, json_t *plan)
+{
+	long long port = ji(survey, "Swarm.DataPathPort") ?: 4789;
+	bool any_public = false;
+
+	EACH(n, jo(survey, "Nodes")) {
+		CLEAN_FREE char *address = node_address(n);
+		struct ip_addr ip;
+		any_public |= !ip_addr_parse(address, &ip, NULL) && !ip_addr_is_private(&ip);
+	}
+	if (any_public && json_array_size(jo(survey, "Nodes")) > 1)
+		plan_note(
+			plan,
+			"meshd encrypts all traffic between public addresses of different subnets: open %lld/udp and "
+			"%lld/udp between such machines. Until then they send in clear, and meshctl doctor names them",
+			port + 1, port + 4);
 }
 
 /* Returns whether standalone containers run there. */
@@ -187,6 +206,7 @@ json_t *adopt_plan(const json_t *survey)
 	jset(plan, "Init",
 	     jpick(jo(survey, "Swarm"), "DefaultAddrPool SubnetSize DataPathPort Spec.Labels Spec.Orchestration"));
 	check_nodes(survey, plan);
+	note_encryption(survey, plan);
 	EACH(n, jo(survey, "Networks"))
 		plan_network(survey, n, plan);
 	plan_files(survey, plan);

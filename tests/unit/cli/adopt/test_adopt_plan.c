@@ -84,6 +84,19 @@ static void assert_says(const char *list, const char *part)
 		fail_msg("'%s' is not in: %s", part, all);
 }
 
+static void public_addresses_need_the_ports_of_wireguard(void **)
+{
+	SET(swarm, "Swarm.DataPathPort", "5000");
+	SET(json_array_get(jo(swarm, "Nodes"), 0), "Status.Addr", "'10.0.0.1'");
+	planned("");
+	CLEAN_FREE char *notes = jjoin(jo(made, "Notes"), "");
+	assert_null(strstr(notes, "/udp"));
+
+	SET(json_array_get(jo(swarm, "Nodes"), 1), "Status.Addr", "'203.0.113.2'");
+	planned("");
+	assert_says("Notes", "open 5001/udp and 5004/udp");
+}
+
 static void the_copy_that_was_used_last_comes_along(void **)
 {
 	PUSH(db, "Spec." SPEC_MOUNTS, "{'Source':'rows'}");
@@ -419,6 +432,7 @@ static void what_docker_27_to_29_added_gets_a_note(void **)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		TEST(public_addresses_need_the_ports_of_wireguard),
 		TEST(the_copy_that_was_used_last_comes_along),
 		TEST(replicas_stay_on_the_nodes_with_a_copy),
 		TEST(only_binds_with_data_pin),
