@@ -77,7 +77,7 @@ MAY = {
        for name in PARTS},
     "dataplane/thread": [*below("node/"), *PART_HEADERS, "dataplane/drivers/pins.h", "dataplane/thread/"],
     "control/model": ["base/", "control/model/", "dataplane/state/state.h", "dataplane/state/listener.h", "dataplane/state/port_fault.h",
-                      "dataplane/state/policy.h"],
+                      "dataplane/state/policy.h", "dataplane/state/pairs.h"],
     "control/net": ["base/", "control/loop/", "control/model/", "control/net/"],
     "control/manager": ["base/", "control/model/", "control/net/", "control/blocking/", "control/manager/", "dataplane/state/state.h", "dataplane/state/inside.h",
                         "dataplane/state/listener.h"],

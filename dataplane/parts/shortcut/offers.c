@@ -89,7 +89,7 @@ static void offer(struct offers *o, struct entry *e)
 
 static bool is_tested(enum way way)
 {
-	return way != WAY_OFFLOADED && way != WAY_DEVICE;
+	return way != WAY_OFFLOADED && way != WAY_DEVICE && way != WAY_ENCRYPTED;
 }
 
 static void end_test(struct offers *o, struct node *n, enum way way, int64_t next)
@@ -325,6 +325,7 @@ static void put_way(struct buf *out, enum way way, struct str_list *names, const
 		[WAY_REFUSED] = "--tcp-shortcut is off there, or IPsec is on",
 		[WAY_OFFLOADED] = "the link segments tunnels",
 		[WAY_DEVICE] = "the route needs the VXLAN device",
+		[WAY_ENCRYPTED] = "the traffic is encrypted",
 		[WAY_FAILING] =
 			"streams keep failing on the shortcut, so it pauses; a firewall may disturb TCP to port",
 	};

@@ -119,7 +119,9 @@ static void name_nodes(struct shortcut_part *self)
 			way = way_by(link);
 		last = link;
 		memcpy(&number, addr.b + 12, sizeof(number));
-		offers_node(&self->offers, number, n->hostname ? n->hostname : n->id.s, way);
+		const char *name = n->hostname ? n->hostname : n->id.s;
+		bool encrypted = plan_pair_step(&node->pairs, &n->id) >= PAIR_SENDING;
+		offers_node(&self->offers, number, name, encrypted ? WAY_ENCRYPTED : way);
 	}
 }
 
