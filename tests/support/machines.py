@@ -442,9 +442,9 @@ class Network(Site):
             m.gateway("192.0.2.1", *["2001:db8:1::1"] * six)
         return [*made, router, client]
 
-    def cluster(self, nodes: Mapping[Machine, str], driver: str = "ebpf", options: Sequence[str] = ()) -> Cluster:
+    def cluster(self, nodes: Mapping[Machine, str], driver: str = "ebpf", options: Sequence[str] = (), encrypt: str = "") -> Cluster:
         """Makes a cluster of machines, each with the address that it advertises, and loads the demo image. A daemon that was
-        started before keeps its driver and options."""
+        started before keeps its driver and options. encrypt: the setting of `swarm init`, if it is not the default."""
         for m in nodes:
             if not m.daemon:
                 m.start(*options, driver=driver, wait=False)
@@ -452,7 +452,7 @@ class Network(Site):
             m.wait_started()
             m.load_images()
         first, *others = nodes
-        cluster = Cluster(first, nodes[first])
+        cluster = Cluster(first, nodes[first], *([f"--encrypt={encrypt}"] if encrypt else []))
         for m in others:
             cluster.join(m, nodes[m])
         return cluster

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Nodes whose packets other nodes do not see as the kernel would send them. Each cluster has nodes of both drivers."""
+"""Nodes whose packets other nodes do not see as the kernel would send them. Most clusters have nodes of both drivers,
+so they need the setting --encrypt=never."""
 import itertools
 import json
 import os
@@ -75,7 +76,7 @@ def test_tunnels_leave_from_the_advertised_address(network: Network) -> None:
         n.ip(f"addr add {address}/32 dev {'lo' if k == 1 else 'eth0'}", f"route add default nexthop via 172.30.{k}0.0 nexthop via 172.30.{k}1.0")
         router.ip(f"route add {address} nexthop via 172.30.{k}0.1 nexthop via 172.30.{k}1.1")
         n.start(driver="ebpf" if k == 1 else "nft", wait=False)
-    a, b = tasks = services(network.cluster(nodes))
+    a, b = tasks = services(network.cluster(nodes, encrypt="never"))
     talk(a, b)
     talk(b, a)
     for address in nodes.values():
@@ -88,7 +89,7 @@ def test_public_addresses_on_no_link(network: Network) -> None:
     n1, n2 = cloud(network, "n1", router, "198.51.100.11"), cloud(network, "n2", router, "198.51.100.12")
     n2.start(driver="nft")
     assert "not one of this machine's" in n2.meshctl("swarm", "init", "--advertise-addr", "172.31.0.11", rc=1).stderr
-    cluster = network.cluster({n1: "198.51.100.11"})
+    cluster = network.cluster({n1: "198.51.100.11"}, encrypt="never")
     cluster.join(n2, "172.31.0.10", "--data-path-addr", "198.51.100.12")
     a, b = tasks = services(cluster)  # n2 gets the image from n1
     talk(a, b)
@@ -160,7 +161,7 @@ def build_homes(network: Network, drivers: dict[str, str], *flags: str) -> Homes
     for m in n1, *workers:
         m.sysctl("net.ipv4.conf.all.rp_filter=1")
         m.start(driver=drivers[m.name], wait=False)
-    cluster = network.cluster({n1: PUBLIC})
+    cluster = network.cluster({n1: PUBLIC}, encrypt="never")
     for m in workers:
         m.wait_started()
         cluster.join(m)

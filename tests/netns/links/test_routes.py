@@ -37,7 +37,7 @@ def site(request: pytest.FixtureRequest) -> Iterator[Site]:
             # A veth takes frames from XDP only with GRO, and XDP leaves alone those whose checksum is unfinished.
             network.machines[0].run("ethtool", "-K", "n1-eth0", "gro", "on", "tx", "off")
             n1.start("--xdp", "on", wait=False)
-        cluster = network.cluster({n1: "198.51.100.1", n2: "198.51.100.2"}, driver=request.param)
+        cluster = network.cluster({n1: "198.51.100.1", n2: "198.51.100.2"}, driver=request.param, encrypt="never")
         cluster.overlay("net")
         web = cluster.service("web", n2, "--network", "net", "-p", "8080:8000", "-p", f"7070:{ECHO_PORT}")
         client.wait_answer("192.0.2.11", 8080)

@@ -64,7 +64,7 @@ def site() -> Iterator[Site]:
         for node in n1, n3:
             node.offloads("eth0", "TCP only")
         n2.start(driver="nft", wait=False)
-        cluster = network.cluster({n1: N1, n2: "192.0.2.12", n3: N3})
+        cluster = network.cluster({n1: N1, n2: "192.0.2.12", n3: N3}, encrypt="never")
         cluster.overlay("net", "--ipv6")
         cluster.create("here", n1, "--network", "net")
         there = cluster.service("there", n3, "--network", "net", "-p", "8000:8000", "-p", f"{PORT}:{PORT}", "-p", f"{PORT6}:{PORT6}", "-p", "4789:8000")
@@ -195,7 +195,7 @@ def test_the_shortcut_passes_the_address_translation_of_a_cloud(network: Network
         node.run("ethtool", "-K", "eth0", "tx", "off")
         node.start("--xdp", "on")
         node.load_images()
-    cluster = Cluster(n1, public[n1], "--data-path-port", "4799")
+    cluster = Cluster(n1, public[n1], "--data-path-port", "4799", "--encrypt=never")
     cluster.join(n2, public[n2])
     cluster.overlay("net")
     site = Site(cluster, n1, n2, router, client, cluster.service("here", n1, "--network", "net"), cluster.service("there", n2, "--network", "net"))
