@@ -9,6 +9,7 @@ import socket
 import struct
 import threading
 from collections import Counter
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 
@@ -35,8 +36,10 @@ class Seen:
 
 
 class Tap:
-    def __init__(self, place: Place, link: str, marker: bytes) -> None:
-        self.marker, self.seen, self.lock = marker, Seen(), threading.Lock()
+    def __init__(self, place: Place, link: str, marker: bytes, wanted: Callable[[bytes], bool] = lambda frame: True) -> None:
+        """It counts only the frames that are wanted."""
+        self.marker, self.wanted = marker, wanted
+        self.seen, self.lock = Seen(), threading.Lock()
         self.socket = place.socket(socket.AF_PACKET, socket.SOCK_RAW)
         self.socket.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 64 << 20)
         self.socket.setblocking(False)
@@ -48,6 +51,8 @@ class Tap:
         with self.lock, suppress(BlockingIOError):
             while True:
                 frame = self.socket.recv(1 << 17)
+                if not self.wanted(frame):
+                    continue
                 self.seen.frames[port_of(frame)] += 1
                 if self.marker in frame:
                     self.seen.marked[port_of(frame)] += 1

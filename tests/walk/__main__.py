@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Lets features meet at random on three real nodes. `make walk` and `make walk-shorten` run this."""
+"""Lets features meet at random on three or four real nodes. `make walk` and `make walk-shorten` run this."""
 import argparse
 import ctypes
 import math
@@ -65,6 +65,8 @@ def run_plan(a: argparse.Namespace, plan: Plan, evidence: Path) -> Outcome:
     verdict = "passed" if outcome.ended else "stopped at a known fault"
     say(f"{outcome.seconds:5.0f} s  {'FAILED' if outcome.faults else verdict}: {sum(map(len, outcome.groups))} of {len(plan.steps)} steps, "
         f"{outcome.requests} requests, {outcome.rows} rows")
+    if plan.links:
+        say(f"the taps have seen {outcome.hidden} frames without the marker under encryption, and {outcome.readable} with it at other times")
     return outcome
 
 

@@ -13,6 +13,7 @@ from meshlab import SLOW, wait_for
 
 from .computer import Computer
 from .rows import Rows
+from .secrecy import MARKER
 from .site import Site
 from .stacks import OUTSIDE_PORT, Call, Stack
 from .traffic import Request
@@ -64,7 +65,7 @@ class Clients:
     def ask(self, stack: Stack, method: str, path: str, turn: int) -> tuple[Computer | None, str, int, str]:
         """Returns the node that was asked, the way, the status and the text."""
         ways = [(node, port, address) for address in range(1 + self.site.ipv6) for port in filter(None, [stack.port, 80 * bool(stack.host_name)])
-                for node in self.site.nodes if node.takes_clients()]
+                for node in self.site.managers if node.takes_clients()]
         if not ways:
             return None, "no node", 0, "no node takes clients"
 
@@ -72,7 +73,7 @@ class Clients:
         way = f"{node.name}:{port}" + " by IPv6" * six
         connection = nshttp.Connection(self.site.outside.netns, self.site.began + self.site.now() + TIMEOUT_S, node.address6 if six else node.address, port)
         try:
-            connection.request(method, path, headers={"Host": stack.host_name or "walk", "Connection": "close"})
+            connection.request(method, path, headers={"Host": stack.host_name or "walk", "Connection": "close", "Marker": MARKER})
             answer = connection.getresponse()
             return node, way, answer.status, answer.read().decode(errors="replace")
         except (OSError, http.client.HTTPException) as e:

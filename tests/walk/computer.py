@@ -8,6 +8,7 @@ import signal
 import subprocess
 import threading
 import uuid
+from dataclasses import dataclass
 from pathlib import Path
 
 from machines import Machine, Network, meshd
@@ -25,13 +26,21 @@ def only_child(pid: int) -> int:
     return int(Path(f"/proc/{pid}/task/{pid}/children").read_text())
 
 
+@dataclass(frozen=True)
+class Subnet:
+    """An address is a prefix and a number. The router has the number 1. prefix6 is "" without IPv6."""
+    switch: Machine
+    prefix: str
+    prefix6: str = ""
+
+
 class Computer(Machine):
     """number is the last part of its addresses."""
 
-    def __init__(self, network: Network, name: str, number: int, switch: Machine, ipv6: bool, build: Path, driver: str = "") -> None:
+    def __init__(self, network: Network, name: str, number: int, subnet: Subnet, build: Path, driver: str = "") -> None:
         super().__init__(network, name)
-        self.number, self.switch, self.ipv6, self.build, self.driver = number, switch, ipv6, build, driver
-        self.address, self.address6 = f"192.0.2.{number}", f"2001:db8:1::{number}"
+        self.number, self.subnet, self.switch, self.build, self.driver = number, subnet, subnet.switch, build, driver
+        self.address, self.address6 = f"{subnet.prefix}{number}", f"{subnet.prefix6}{number}"
         self.boot: subprocess.Popen[str] | None = None
         self.plugged = False
         self.lock = threading.RLock()
@@ -54,9 +63,10 @@ class Computer(Machine):
     def power_on(self) -> None:
         run("ip", "netns", "add", os.path.basename(self.netns))
         self.sysctl("net.ipv6.conf.default.accept_dad=0")
-        self.network.plug(self, "eth0", f"{self.address}/24" + f" {self.address6}/64" * self.ipv6, self.switch)
+        ipv6 = bool(self.subnet.prefix6)
+        self.network.plug(self, "eth0", f"{self.address}/24" + f" {self.address6}/64" * ipv6, self.switch)
         self.ip("link set lo up", f"link set eth0 address 02:00:00:00:00:{self.number:02x}")
-        self.gateway("192.0.2.1", *["2001:db8:1::1"] * self.ipv6)
+        self.gateway(f"{self.subnet.prefix}1", *[f"{self.subnet.prefix6}1"] * ipv6)
         self.set_cable(True)
 
         (self.folder / "boot_id").write_text(f"{uuid.uuid4()}\n")

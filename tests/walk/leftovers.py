@@ -14,8 +14,9 @@ MAPS = ["ifaces", "endpoints", "vips", "ports", "host_addrs", "nodes", "subnets"
 SPARE_FILES = 8  # of each kind: a leader, a new version and a node that has had tasks keep a few more
 # A node makes these when it first needs them, and keeps them.
 KEPT = re.compile(r"link \w+(hold|held|fw|fwin|fast)$|route \S+ (lo|\w+(hold|fw|fast))$|chain \w+ asleep$")
-# Every node with the nft driver has these. A node that began with the last release gains them by its upgrade.
-NEWER = re.compile(r"chain \w+ (note_answer|note_close|close_flow|end_by_task|end_by_client|keep_apart)$")
+# Every node with the nft driver has these chains, and every other one the WireGuard device. A node that began with the last release gains
+# them by its upgrade.
+NEWER = re.compile(r"chain \w+ (note_answer|note_close|close_flow|end_by_task|end_by_client|keep_apart)$|link meshwg$")
 
 Holdings = Mapping[str, int]
 
@@ -48,6 +49,8 @@ def holdings(node: Computer) -> Holdings:
     counts = {name: 1 for name in names if not KEPT.match(name) and not NEWER.match(name)}
     counts.update({"addresses": sum(len(link["addr_info"]) for link in listed(node, "ip -j addr")), "routing rules": len(listed(node, "ip -j rule")),
                    "mounts": node.shell("cat /proc/mounts").stdout.count(f" {node.folder}/")})
+    # The first peer starts wireguard-go, where the kernel lacks WireGuard, and the device keeps it.
+    counts["processes of wireguard-go beside the first"] = len(node.shell("pgrep -x wireguard-go").stdout.split()[1:])
     counts.update(open_files(node.daemon_pid()))
     # The entries of a set with timeouts may stay for hours. The set "standing" has one for each chain.
     counts.update({f"entries of the set {o[kind]['name']}": len(o[kind].get("elem", [])) for o in ruleset for kind in ("set", "map")

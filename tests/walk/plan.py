@@ -7,13 +7,19 @@ from dataclasses import asdict, dataclass, replace
 
 from .stacks import BREAKAGES, FEATURES, NAMES, NEEDS, SINGLE_STORES, SWITCHES, Stack
 
-CLUSTER_FEATURES = ["IPv6", "short DNS timeouts"]
+SETTINGS = ["IPv6", "short DNS timeouts"]
+# With the first, machine 3 is in another public subnet. The second adds a worker behind a home router. The nft driver can have neither.
+PUBLIC_LINK, NAT = "public link", "NAT"
+LINKS = {PUBLIC_LINK: 0.25, NAT: 0.2}  # the share of the seeds that draw each
+CLUSTER_FEATURES = [*SETTINGS, *LINKS]
+ENCRYPT, ENCRYPT_MODES = "set encryption", ["auto", "always", "never"]
 STORES = (*SINGLE_STORES, "members")
 # The last release loses the rows of these, so no step comes between the upgrades of the nodes.
 KEPT_BY_THIS_RELEASE = "absolute paths", "declared volumes"
 # The last release splits the rows of these at once.
 NEEDS_THIS_RELEASE = "replicas on one volume"
-NODES = 3
+MANAGERS = 3
+WORKER = 3  # the node behind NAT
 START_AND_END_S = 25
 
 
@@ -55,6 +61,7 @@ KINDS = {
     "power cut": Kind(30, machines=True),
     "lose a name server": Kind(15, ("calls outside", "policies")),
     "upgrade": Kind(4, machines=True),
+    ENCRYPT: Kind(6),
 }
 NEED_A_BACKUP = ["restore a stack", "drill", "restore everything"]
 CHANGE_THE_FILE = ["deploy", "deploy broken", "deploy elsewhere", "roll back", "remove"]
@@ -79,11 +86,16 @@ class Step:
 
 @dataclass(frozen=True)
 class Plan:
+    """drivers are those of the managers."""
     seed: int
     features: tuple[str, ...]
     drivers: tuple[str, ...]
     stacks: tuple[Stack, ...]
     steps: tuple[Step, ...]
+
+    @property
+    def links(self) -> list[str]:
+        return [link for link in LINKS if link in self.features]
 
     def groups(self) -> list[list[Step]]:
         """The steps of a group overlap."""
@@ -110,8 +122,10 @@ class Plan:
         except TypeError as e:
             raise ValueError(str(e)) from e
 
-        if len(plan.drivers) != NODES or not stacks:
-            raise ValueError(f"it needs {NODES} drivers and a stack")
+        if len(plan.drivers) != MANAGERS or not stacks:
+            raise ValueError(f"it needs {MANAGERS} drivers and a stack")
+        if plan.links and "nft" in plan.drivers:
+            raise ValueError(f"the nft driver cannot encrypt, which {plan.links[0]!r} needs")
         require_among("feature of a cluster", plan.features, CLUSTER_FEATURES)
         require_among("driver", plan.drivers, ["ebpf", "nft"])
         for stack in stacks:
@@ -120,7 +134,8 @@ class Plan:
         for step in plan.steps:
             require_among("kind of step", [step.kind], KINDS)
             require_among("name of a stack", [step.stack] if step.stack else [], NAMES)
-            require_among("node", [step.node or 0], range(NODES))
+            require_among("node", [step.node or 0], range(WORKER + 1))
+            require_among("setting of encryption", [step.how] if step.kind == ENCRYPT else [], ENCRYPT_MODES)
         return plan
 
 
@@ -131,11 +146,13 @@ def require_among(what: str, values: Iterable[object], valid: Collection[object]
 
 
 def may_join(group: list[Step], step: Step) -> bool:
-    """After a removal or a broken deploy beside another deploy, nobody could say which of them the user wants."""
+    """After a removal or a broken deploy beside another deploy, nobody could say which of them the user wants. The same holds for two settings
+    of encryption, and an upgrade brings one."""
     def conflict(a: Step, b: Step) -> bool:
         kinds = {a.kind, b.kind}
         one_file = a.stack == b.stack and kinds <= set(CHANGE_THE_FILE) and bool(kinds & {"remove", "deploy broken"})
-        return one_file or KINDS[a.kind].alone or KINDS[b.kind].alone or (KINDS[a.kind].machines and KINDS[b.kind].machines)
+        one_setting = ENCRYPT in kinds and kinds <= {ENCRYPT, "upgrade"}
+        return one_file or one_setting or KINDS[a.kind].alone or KINDS[b.kind].alone or (KINDS[a.kind].machines and KINDS[b.kind].machines)
 
     return len(group) < 3 and not any(conflict(other, step) for other in group)
 
@@ -151,7 +168,7 @@ def able(stacks: list[Stack], kind: str) -> list[Stack]:
 
 
 def draw_step(rnd: random.Random, kind: str, stack: Stack) -> Step:
-    node, server = rnd.randrange(NODES), rnd.choice([s for s in stack.replicas if s != "side"])
+    node, server = rnd.randrange(MANAGERS), rnd.choice([s for s in stack.replicas if s != "side"])
     replicated = rnd.choice(["web", "api", *stack.member_services[:1] * 2])
     store = rnd.choice([service for s in stack.stores for service in stack.services_of(s)] or [""])
 
@@ -194,7 +211,7 @@ def draw_step(rnd: random.Random, kind: str, stack: Stack) -> Step:
 
 def draw_steps(rnd: random.Random, stacks: list[Stack], kinds: list[str]) -> Iterator[Step]:
     """A short step is drawn more often than a long one. A removed stack is soon deployed again."""
-    older = rnd.sample(range(NODES), NODES) if "upgrade" in kinds else []
+    older = rnd.sample(range(MANAGERS), MANAGERS) if "upgrade" in kinds else []
     kinds = [kind for kind in kinds if kind != "upgrade" and able(stacks, kind)]
     may_lose_rows = any(stack.has(feature) for stack in stacks for feature in KEPT_BY_THIS_RELEASE)
     for node in older:
@@ -218,20 +235,42 @@ def draw_steps(rnd: random.Random, stacks: list[Stack], kinds: list[str]) -> Ite
         yield replace(draw_step(rnd, kind, stack), beside=round(rnd.uniform(0, 4), 1) if rnd.random() < 0.3 else None)
 
 
+def add_link_steps(rnd: random.Random, steps: Iterable[Step], links: list[str], upgrades: bool) -> Iterator[Step]:
+    """Gives the worker its share of the steps, and changes the setting of encryption once all nodes are upgraded."""
+    older = MANAGERS * upgrades
+    before_worker = rnd.randint(1, MANAGERS)  # The worker is upgraded while this many managers are not.
+    mode = "auto"
+    for step in steps:
+        if step.kind == "upgrade":
+            if NAT in links and older == before_worker:
+                yield Step("upgrade", node=WORKER)
+            older -= 1
+        elif NAT in links and step.node is not None and rnd.random() < 1 / (MANAGERS + 1):
+            step = replace(step, node=WORKER)
+        yield step
+
+        if links and not older and rnd.random() < (0.4 if mode == "never" else 0.2):
+            mode = rnd.choice([other for other in ENCRYPT_MODES if other != mode])
+            yield Step(ENCRYPT, how=mode, beside=round(rnd.uniform(0, 4), 1) if rnd.random() < 0.5 else None)
+
+
 def draw(seed: int, minutes: float) -> Plan:
-    """A longer plan of a seed begins with the shorter one."""
-    rnd = random.Random(seed)
-    kinds = [kind for kind in KINDS if kind == "deploy" or rnd.random() < (0.25 if kind == "upgrade" else 0.5)]
+    """A longer plan of a seed begins with the shorter one. The links and their steps have a generator of their own, so they shift no other draw."""
+    rnd, of_links = random.Random(seed), random.Random(f"links {seed}")
+    kinds = [kind for kind in KINDS if kind != ENCRYPT and (kind == "deploy" or rnd.random() < (0.25 if kind == "upgrade" else 0.5))]
     possible = [f for f in FEATURES if f != NEEDS_THIS_RELEASE or "upgrade" not in kinds]
     features = [f for f in possible if rnd.random() < (0.3 if NEEDS.get(f) == "members" else 0.6)]
     stacks = [draw_stack(rnd, name, features) for name in NAMES[:rnd.choice([1, 1, 2])]]
-    cluster = tuple(f for f in CLUSTER_FEATURES if rnd.random() < 0.4)
-    drivers = tuple(rnd.sample(["ebpf", "ebpf", "nft"], NODES))
+    cluster = tuple(f for f in SETTINGS if rnd.random() < 0.4)
+    drivers = tuple(rnd.sample(["ebpf", "ebpf", "nft"], MANAGERS))
+    links = [link for link, share in LINKS.items() if of_links.random() < share]
+    if links:
+        drivers = ("ebpf",) * MANAGERS
 
     steps, left = [], 60 * minutes - START_AND_END_S
-    for step in draw_steps(rnd, stacks, kinds):
+    for step in add_link_steps(of_links, draw_steps(rnd, stacks, kinds), links, "upgrade" in kinds):
         if left <= 0 and step.kind != "upgrade":
             break
         steps.append(step)
         left -= KINDS[step.kind].seconds
-    return Plan(seed, cluster, drivers, tuple(stacks), tuple(steps))
+    return Plan(seed, (*cluster, *links), drivers, tuple(stacks), tuple(steps))

@@ -9,10 +9,10 @@
  *   GET  /rows                 all rows
  *   ANY  /via/HOST:PORT/PATH   the answer of that server, or 502. HOST may be a list, with commas
  *   GET  /try/HOST:PORT/PATH   "passed" or "refused"
- *   KEEP                       has no headers, and keeps the connection: the answer to each line is "HOSTNAME"
+ *   KEEP ...                   has no headers, and keeps the connection: the answer to each line is "HOSTNAME"
  *
  * A datagram to the same port is answered with "HOSTNAME" at once, and again after 40 s. The port 100 above it, which no stack
- * publishes, serves HTTP too.
+ * publishes, serves HTTP too. Each request has the marker in a header, and so has each answer. The other answers end with it.
  *
  * A file in /tmp gives an order for as long as it exists: hang, fail, sick, unready, crash.
  * Environment: RELEASE, PORT (8000), START_MS, EXIT (the status with which it ends at once), LOG (a file for its starts).
@@ -38,6 +38,8 @@
 #define JOB_TRIES 90
 #define COMMAND_AFTER_S 40
 #define PRIVATE_PORT_OFFSET 100
+#define MARKER "secret-k7Qm2" /* as in secrecy.py */
+#define HEADERS "Connection: close\r\nMarker: " MARKER "\r\n"
 
 static char hostname[64];
 static atomic_int open_requests;
@@ -139,7 +141,7 @@ static int call(const char *method, const char *url, int seconds, FILE *out)
 	if (fd < 0)
 		return 502;
 
-	dprintf(fd, "%s %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\nContent-Length: 0\r\n\r\n", method, path, host);
+	dprintf(fd, "%s %s HTTP/1.1\r\nHost: %s\r\n" HEADERS "Content-Length: 0\r\n\r\n", method, path, host);
 	FILE *in = fdopen(fd, "r");
 	int status = 0;
 	long left = -1;
@@ -289,7 +291,7 @@ static void keep_connection(FILE *in)
 	open_requests--;
 	setsockopt(fileno(in), SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){ 0 }, sizeof(struct timeval));
 	do
-		dprintf(fileno(in), "%s\n", hostname);
+		dprintf(fileno(in), "%s " MARKER "\n", hostname);
 	while (fgets(line, sizeof(line), in));
 	fclose(in);
 }
@@ -301,7 +303,7 @@ static void *serve_connection(void *arg)
 	size_t size;
 
 	bool has_line = fgets(line, sizeof(line), in);
-	if (has_line && !strcmp(line, "KEEP\n")) {
+	if (has_line && after(line, "KEEP ")) {
 		keep_connection(in);
 		return NULL;
 	}
@@ -310,8 +312,7 @@ static void *serve_connection(void *arg)
 		FILE *out = open_memstream(&body, &size);
 		int status = respond(method, path, out);
 		fclose(out);
-		dprintf(fileno(in), "HTTP/1.1 %d -\r\nConnection: close\r\nContent-Length: %zu\r\n\r\n%s", status, size,
-		        body);
+		dprintf(fileno(in), "HTTP/1.1 %d -\r\n" HEADERS "Content-Length: %zu\r\n\r\n%s", status, size, body);
 		free(body);
 	}
 	fclose(in);
@@ -340,9 +341,12 @@ struct device {
 static void *serve_device(void *arg)
 {
 	struct device *d = arg;
-	sendto(d->fd, hostname, strlen(hostname), 0, (struct sockaddr *)&d->at, sizeof(d->at));
+	char text[sizeof(hostname) + sizeof(MARKER)];
+	int length = snprintf(text, sizeof(text), "%s " MARKER, hostname);
+
+	sendto(d->fd, text, length, 0, (struct sockaddr *)&d->at, sizeof(d->at));
 	sleep(COMMAND_AFTER_S);
-	sendto(d->fd, hostname, strlen(hostname), 0, (struct sockaddr *)&d->at, sizeof(d->at));
+	sendto(d->fd, text, length, 0, (struct sockaddr *)&d->at, sizeof(d->at));
 	free(d);
 	return NULL;
 }

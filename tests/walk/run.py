@@ -18,7 +18,7 @@ from .plan import KINDS, Plan, Step
 from .settle import is_broken, settle
 from .site import Site, on_each
 from .steps import STEPS
-from .steps.data import join_managers
+from .steps.data import join_nodes
 from .steps.releases import deploy
 from .traffic import Trouble
 from .violations import KnownFault, Stuck, Violation
@@ -38,6 +38,8 @@ class Outcome:
     requests: int = 0
     rows: int = 0
     pauses: int = 0  # after which a session has gone on
+    hidden: int = 0  # frames, as in Secrecy
+    readable: int = 0
     seconds: float = 0
 
 
@@ -52,7 +54,7 @@ class Walk:
         w, first = self.w, self.w.site.nodes[0]
         on_each(w.site.nodes, w.site.boot)
         w.user.insist("swarm", "init", "--advertise-addr", first.address, at=first)
-        join_managers(w)
+        join_nodes(w)
         w.user.insist("swarm", "update", "--notify", w.site.webhook.url)
         w.user.insist("backup", "configure", *w.site.repository.flags, "--at", f"{(time.gmtime().tm_hour + 12) % 24:02}:00")
         self.empty = {node: leftovers.holdings(node) for node in w.site.nodes}
@@ -77,7 +79,8 @@ class Walk:
             except BaseException as e:
                 errors.append(e)
 
-        w.user.avoided = next((w.node(step) for step in group if KINDS[step.kind].machines), None)
+        away = [step.node for step in group if KINDS[step.kind].machines]
+        w.user.avoided = next((node for k, node in enumerate(w.site.nodes) if k in away), None)
         threads = [threading.Thread(target=take_step, args=(step,), daemon=True) for step in group]
         for step, thread in zip(group, threads):
             time.sleep(step.beside or 0)
@@ -132,6 +135,7 @@ class Walk:
         w.old_leads = w.old_leads and w.has_old_leader()
         w.violations += traffic.violations(requests, w.harmed | absent)
         w.violations += sessions.violations(list(w.sessions.breaks), list(w.clients.requests), w.troubles)
+        w.violations += w.secrecy.violations()
         self.judge_workers()
         notices.check_alarms(w, self.judged_until)
         self.judged_requests, self.judged_until = self.judged_requests + len(requests), now
@@ -223,5 +227,6 @@ def walk(plan: Plan, known: list[KnownFault], evidence: Path, say: Callable[[str
     outcome.commands = list(map(str, one.w.user.transcript))
     outcome.requests, outcome.rows = len(one.w.clients.requests), sum(len(rows.acknowledged_at) for rows in one.w.clients.rows.values())
     outcome.pauses = one.w.sessions.resumed
+    outcome.hidden, outcome.readable = one.w.secrecy.hidden, one.w.secrecy.readable
     outcome.seconds = site.now()
     return outcome

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from .computer import Computer
+from .secrecy import MARKER
 from .site import Site
 from .stacks import Stack
 from .traffic import EVERYTHING, Request, Trouble
@@ -30,7 +31,7 @@ class Break:
 
 
 class Sessions:
-    """Each node has a device and a kept connection for each stack with a port. They begin once all nodes run the build."""
+    """Each manager has a device and a kept connection for each stack with a port. They begin once all nodes run the build."""
 
     def __init__(self, site: Site, stacks: Iterable[Stack], build: Path) -> None:
         self.site, self.build = site, build
@@ -38,7 +39,7 @@ class Sessions:
         self.resumed = 0  # This many pauses have ended with an answer of the same task.
         self.ended = threading.Event()
         self.threads = [threading.Thread(target=self.repeat, args=(stack, k, udp), daemon=True)
-                        for stack in stacks if stack.port for k in range(len(site.nodes)) for udp in (True, False)]
+                        for stack in stacks if stack.port for k in range(len(site.managers)) for udp in (True, False)]
 
     def start(self) -> None:
         for thread in self.threads:
@@ -47,7 +48,7 @@ class Sessions:
     def repeat(self, stack: Stack, k: int, udp: bool) -> None:
         six = False
         while not self.ended.wait(1):
-            node, six = self.site.nodes[k], self.site.ipv6 and not six
+            node, six = self.site.managers[k], self.site.ipv6 and not six
             if node.takes_clients() and all(other.build == self.build for other in self.site.nodes):
                 self.hold(stack, node, six, udp)
 
@@ -58,7 +59,7 @@ class Sessions:
         def hear(s: socket.socket, seconds: float) -> None:
             nonlocal task, since
             s.settimeout(seconds)
-            author = s.recv(100).decode().strip()
+            author = s.recv(100).decode().partition(" ")[0]
             if not author or (task and author != task):
                 raise ConnectionError(f"{author or 'nobody'} has answered")
             self.resumed += bool(task) and self.site.now() - since > KEPT_PAUSE_S - 1
@@ -80,7 +81,7 @@ class Sessions:
 
     def talk(self, s: socket.socket, udp: bool, hear: Callable[[socket.socket, float], None]) -> None:
         while not self.ended.is_set():
-            s.send(b"KEEP\n")
+            s.send(f"KEEP {MARKER}\n".encode())
             hear(s, ANSWER_S)
             if udp:
                 hear(s, COMMAND_AFTER_S + ANSWER_S)

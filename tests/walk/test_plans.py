@@ -3,7 +3,7 @@
 import pytest
 
 from . import pairs
-from .plan import KINDS, NEEDS_THIS_RELEASE, Plan, Step, draw
+from .plan import ENCRYPT, KINDS, NAT, NEEDS_THIS_RELEASE, PUBLIC_LINK, WORKER, Plan, Step, draw
 from .shorten import shorter
 from .stacks import Stack
 from .steps import STEPS
@@ -38,6 +38,22 @@ def test_only_one_machine_is_taken_at_a_time() -> None:
     groups = [group for seed in range(200) for group in draw(seed, 6).groups()]
     assert max(sum(KINDS[step.kind].machines for step in group) for group in groups) == 1
     assert max(map(len, groups)) == 3
+
+
+def test_only_plans_with_links_meet_encryption() -> None:
+    for plan in (draw(seed, 6) for seed in range(200)):
+        kinds = [step.kind for step in plan.steps]
+        assert Plan.parse(plan.text()) == plan
+        assert ("nft" in plan.drivers) != bool(plan.links)
+        assert plan.links or ENCRYPT not in kinds
+        assert NAT in plan.links or all(step.node != WORKER for step in plan.steps)
+        assert kinds.count("upgrade") in (0, len(plan.drivers) + (NAT in plan.links))
+        assert ENCRYPT not in kinds or "upgrade" not in kinds[kinds.index(ENCRYPT):]
+
+
+def test_a_link_needs_nodes_that_can_encrypt() -> None:
+    with pytest.raises(ValueError, match="the nft driver cannot encrypt"):
+        Plan.parse(Plan(1, (PUBLIC_LINK,), ("ebpf", "ebpf", "nft"), (Stack("shop", ()),), ()).text())
 
 
 def test_the_report_names_what_has_not_met() -> None:

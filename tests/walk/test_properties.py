@@ -1,13 +1,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The walk's properties see each kind of error, and accept what is right."""
+from collections import Counter
 from dataclasses import replace
+from ipaddress import ip_address
 from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
 
-from . import leftovers, sessions, traffic, workers
+from tap import Seen
+
+from . import leftovers, secrecy, sessions, traffic, workers
 from .pairs import WORDS
 from .plan import Plan, Step, draw
 from .rows import Rows
@@ -97,6 +101,32 @@ def test_a_worker_never_runs_beside_its_successor(calls: str, twice: bool) -> No
     assert bool(workers.violations([workers.Beat("blog", "z", 0), *beats, workers.Beat("blog", "z", 9)])) == twice
 
 
+def test_the_marker_may_show_only_while_no_encryption_is_promised() -> None:
+    clear, hidden = Seen(Counter({4789: 5}), Counter({4789: 2})), Seen(Counter({4790: 5}))
+
+    def found(promised: bool, before: Seen, then: bool, after: Seen) -> list[str]:
+        judge = secrecy.Secrecy({"public link": Mock(read=Mock(side_effect=[before, after, Seen()]))}, promised)
+        judge.promise(then)
+        violations = judge.violations()
+        assert not judge.violations()
+        return list(map(str, violations))
+
+    assert found(False, clear, True, hidden) == found(True, hidden, False, clear) == []
+    assert found(False, clear, True, clear) == found(True, clear, False, clear) == ["secrecy: the public link has shown the marker: 2 frames to port 4789"]
+
+
+@pytest.mark.parametrize("source, goal, counts", [
+    ("192.0.2.11", "198.51.100.13", True), ("198.18.0.2", "192.0.2.11", True), ("10.0.1.3", "10.0.1.4", True), ("2001:db8:1::11", "2001:db8:3::13", True),
+    ("203.0.113.9", "198.51.100.13", False), ("198.18.0.2", "203.0.113.20", False), ("2001:db8:3::13", "2001:db8:2::9", False)])
+def test_the_taps_leave_out_only_the_traffic_with_the_outside(source: str, goal: str, counts: bool) -> None:
+    head = b"\x86\xdd" + bytes(8) if ":" in source else b"\x08\x00" + bytes(12)
+    assert secrecy.is_between_nodes(bytes(12) + head + ip_address(source).packed + ip_address(goal).packed) == counts
+
+
+def test_tasks_send_the_marker_that_the_taps_look_for() -> None:
+    assert f'#define MARKER "{secrecy.MARKER}"' in Path(__file__).with_name("program.c").read_text()
+
+
 def test_leftovers() -> None:
     before = {"links": 3, "open files": 40}
     assert leftovers.grown(before, {"links": 3, "open files": 45, "open pipe": 5}) == []
@@ -118,7 +148,7 @@ def test_a_known_fault_explains_only_its_own_violations() -> None:
     (["new", "old"], "kv has lost row 1", False), (["old", "nobody"], "kv has lost row 1", False)])
 def test_a_fault_of_the_last_release_is_excused_only_while_that_leads(monkeypatch: pytest.MonkeyPatch, leaders: list[str], text: str, excused: bool) -> None:
     """leaders has the leader before and after the step."""
-    site = Mock(nodes=[SimpleNamespace(name=name, build=Path(name)) for name in ("old", "new")], now=lambda: 0.0, webhook=Mock(requests=[]))
+    site = Mock(nodes=[SimpleNamespace(name=name, build=Path(name)) for name in ("old", "new")], now=lambda: 0.0, webhook=Mock(requests=[]), taps={})
     known = parse_known([f"members share  data  {OLD_LEADER}, drain  kv has lost"])
     monkeypatch.setattr("walk.world.Clients", lambda site, stacks: Mock(requests=[], beats=[]))
     w = World(Plan(1, (), (), (), ()), site, Path("new"), known)

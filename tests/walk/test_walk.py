@@ -13,6 +13,7 @@ SEED, MINUTES = 29, 3
 
 def test_a_fixed_seed(machine: None) -> None:
     plan = draw(SEED, MINUTES)
+    assert "nft" in plan.drivers, "the seed of CI must have both drivers"
     outcome = walk(plan, parse_known(KNOWN.read_text().splitlines()), Path(BUILD, "walk", str(SEED)), print)
     assert not outcome.faults, "\n".join([*map(str, outcome.faults), f"make walk SEED={SEED} MINUTES={MINUTES}", *outcome.commands])
     assert outcome.ended and outcome.rows > 100 and outcome.pauses > 0

@@ -54,7 +54,7 @@ class User:
         self.transcript.append(Typed(self.site.now(), f"# {action}", 0))
 
     def manager(self) -> Computer:
-        return min(self.site.nodes, key=lambda node: (not node.takes_clients(), not node.runs_daemon(), node is self.avoided))
+        return min(self.site.managers, key=lambda node: (not node.takes_clients(), not node.runs_daemon(), node is self.avoided))
 
     def read(self, *args: str, at: Computer | None = None, directory: str = "/srv", typed: Typed | None = None) -> Typed:
         typed = typed or Typed(self.site.now(), shlex.join(["meshctl", *args]))

@@ -13,6 +13,7 @@ from .computer import Computer
 from .pairs import features_of
 from .plan import Plan, Step
 from .rows import Saved
+from .secrecy import Secrecy
 from .sessions import Sessions
 from .site import Site
 from .stacks import Edits, Stack
@@ -33,9 +34,10 @@ class Project:
 
 @dataclass(frozen=True)
 class Backup:
-    """latest is false once another run has begun."""
+    """latest is false once another run has begun. encrypts says that its setting is known to ask for encryption."""
     name: str
     rows: dict[tuple[str, str], Saved]
+    encrypts: bool
     latest: bool = True
 
 
@@ -49,6 +51,7 @@ class World:
         self.plan, self.site, self.build, self.known = plan, site, build, known
         self.user, self.clients = User(site), Clients(site, plan.stacks)
         self.sessions = Sessions(site, plan.stacks, build)
+        self.secrecy = Secrecy(site.taps, promised=site.build == build)
         self.projects = {s.name: Project(s, f"/srv/{s.name}", f"/srv/{s.name}") for s in plan.stacks}
         self.lock = threading.Lock()
         self.backup: Backup | None = None
@@ -86,6 +89,8 @@ class World:
 
     def node(self, step: Step) -> Computer:
         assert step.node is not None
+        if step.node >= len(self.site.nodes):
+            raise Skipped
         return self.site.nodes[step.node]
 
     def report(self, broken: str, text: str, stack: str = "") -> None:

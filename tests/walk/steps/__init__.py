@@ -2,9 +2,9 @@
 """The function of each kind of step. A step names what it is bound to harm, and leaves the machines as it has found them."""
 from collections.abc import Callable
 
-from ..plan import Step
+from ..plan import ENCRYPT, Step
 from ..world import World
-from . import data, machines, programs, releases
+from . import data, encryption, machines, programs, releases
 
 STEPS: dict[str, Callable[[World, Step], None]] = {
     "deploy": releases.deploy_changed,
@@ -33,4 +33,5 @@ STEPS: dict[str, Callable[[World, Step], None]] = {
     "power cut": machines.power_cut,
     "lose a name server": machines.lose_name_server,
     "upgrade": machines.upgrade,
+    ENCRYPT: encryption.change,
 }

@@ -8,12 +8,13 @@ from dataclasses import replace
 from meshlab import wait_for
 
 from ..computer import Computer
-from ..plan import Step
+from ..plan import ENCRYPT, Step
 from ..rows import Rows
 from ..site import on_each
 from ..user import Typed
 from ..violations import Stuck, Violation
 from ..world import Backup, Skipped, World
+from . import encryption
 from .machines import wait_ready
 from .releases import counts, deploy
 
@@ -51,7 +52,8 @@ def back_up(w: World, _: Step) -> None:
     name = re.search(r"Backup (\S+) is complete", typed.output)
     if w.expect_success(typed) and name:
         alone = sum(step.kind == "back up" for step in w.group) <= 1
-        w.backup = Backup(name[1], {store: rows.saved(promised[store]) for store, rows in w.clients.rows.items()}, alone)
+        encrypts = w.secrecy.promised and all(step.kind != ENCRYPT for step in w.group)
+        w.backup = Backup(name[1], {store: rows.saved(promised[store]) for store, rows in w.clients.rows.items()}, encrypts, alone)
 
 
 def last_backup(w: World) -> tuple[Backup, list[str]]:
@@ -147,11 +149,12 @@ def restore_everything(w: World, _: Step) -> None:
     w.harm_everything()
     w.user.note("all machines are lost")
     on_each(w.site.nodes, Computer.power_off)
+    w.secrecy.promise(backup.encrypts)
     for store, rows in w.clients.rows.items():
         rows.restore(backup.rows[store], rows.sent)
 
     first, w.spare = w.spare or w.site.new_computer("ebpf"), None
-    nodes = [first, w.site.new_computer("ebpf"), w.site.new_computer("nft")]
+    nodes = [first, *w.site.new_nodes(["ebpf", "nft" if "nft" in w.plan.drivers else "ebpf"])]
     w.user.note(f"power on {', '.join(node.name for node in nodes)}")
     for node in nodes:
         node.going.touch()
@@ -159,7 +162,8 @@ def restore_everything(w: World, _: Step) -> None:
     w.site.nodes = nodes
 
     unfinished = "restore again" in restore_on(w, first).output
-    join_managers(w)
+    join_nodes(w)
+    encryption.after_restore(w)
     if unfinished:
         must_succeed(w.user.type(*last_backup(w)[1], at=first))
 
@@ -169,12 +173,13 @@ def restore_everything(w: World, _: Step) -> None:
     back_up(w, Step("back up"))
 
 
-def join_managers(w: World) -> None:
+def join_nodes(w: World) -> None:
     """The other nodes join the first. Each gets the images, since there is no registry."""
     first, *others = w.site.nodes
-    token = w.user.read("swarm", "join-token", "-q", "manager", at=first).output.strip()
     for node in others:
-        w.user.insist("swarm", "join", "--token", token, "--advertise-addr", node.address, first.address, at=node)
+        role, flags = ("manager", ["--advertise-addr", node.address]) if node in w.site.managers else ("worker", [])
+        token = w.user.read("swarm", "join-token", "-q", role, at=first).output.strip()
+        w.user.insist("swarm", "join", "--token", token, *flags, first.address, at=node)
     for node in w.site.nodes:
         wait_ready(w, node)
         for file in w.site.image_files():

@@ -13,16 +13,18 @@ from ..computer import Computer
 from ..plan import Step
 from ..stacks import MAX_AGE_S, Stack
 from ..world import Skipped, World
+from . import encryption
 
 OFF_S = 2
 LONG_S, FAILOVER_S = 30, 60
 
 
 def wait_ready(w: World, node: Computer) -> None:
-    """The node itself must know that it is back. It gets clients again when it passes the checks of a load balancer."""
+    """A manager itself must know that it is back. It gets clients again when it passes the checks of a load balancer."""
     def is_back() -> bool:
-        rows = w.user.table("node", "ls", at=node)
-        return len(rows) == len(w.site.nodes) and all(r["Status"] == "Ready" and r["ManagerStatus"] in ("Leader", "Reachable") for r in rows)
+        rows = w.user.table("node", "ls", at=node if node in w.site.managers else None)
+        voters = sum(r["ManagerStatus"] in ("Leader", "Reachable") for r in rows)
+        return len(rows) == len(w.site.nodes) and all(r["Status"] == "Ready" for r in rows) and voters == len(w.site.managers)
 
     wait_for(is_back, 30, f"{node} to be back in its cluster", every=0.5)
     proxied = any(stack.host_name for stack in w.deployed()) and w.alone
@@ -117,6 +119,8 @@ def upgrade(w: World, step: Step) -> None:
     w.user.note(f"install the new version on {node}")
     node.build = w.site.desk.build = w.site.build = w.build
     without_daemon(w, node, signal.SIGTERM, 0)
+    if all(other.build == w.build for other in w.site.nodes):
+        encryption.wait_switched(w, 20)
 
 
 @contextmanager
