@@ -21,6 +21,11 @@ void pair_learn(struct pair *p, struct pair_facts facts, int64_t now)
 		p->step = PAIR_SENDING;
 }
 
+static bool is_yielding(const struct pair *p)
+{
+	return p->facts.yields && p->facts.needed && p->step == PAIR_READY;
+}
+
 int64_t pair_probe_due(const struct pair *p)
 {
 	if (p->step == PAIR_CLEAR || !p->facts.possible)
@@ -29,9 +34,19 @@ int64_t pair_probe_due(const struct pair *p)
 		return p->since;
 	if (p->step == PAIR_ENCRYPTED && p->heard_at >= p->probed_at)
 		return p->probed_at + PAIR_SETTLED_NS;
+	if (is_yielding(p))
+		return p->probed_at + PAIR_YIELD_NS;
 
 	bool begins = p->probed_at < p->since + PATIENCE_NS && (p->step != PAIR_ENCRYPTED || !p->heard_at);
 	return p->probed_at + (begins ? PAIR_QUICK_NS : PAIR_STUCK_NS);
+}
+
+/* The wait begins with the first turn and not at p->since, because the start of wireguard-go lies between them. */
+bool pair_take_probe(struct pair *p, int64_t now)
+{
+	bool is_first = !p->probed_at;
+	p->probed_at = now;
+	return !(is_first && is_yielding(p));
 }
 
 void pair_hear(struct pair *p, bool encrypted, uint32_t answer, int64_t now)

@@ -14,12 +14,14 @@
 #define PAIR_QUICK_NS (200 * NS_PER_MS)    /* between probes, while the pair changes */
 #define PAIR_STUCK_NS (1 * NS_PER_SEC)     /* the same when that has taken too long */
 #define PAIR_SETTLED_NS (4 * NS_PER_SEC)   /* the same when it is encrypted */
+#define PAIR_YIELD_NS (700 * NS_PER_MS)    /* the same while a node leaves the handshake to the other */
 
 /* What the cluster's state says of a pair. */
 struct pair_facts {
 	bool needed;
 	bool possible; /* Both nodes have a key. */
 	bool is_new;   /* One has joined under the present setting, so they have no traffic in clear that must go on. */
+	bool yields;   /* This node leaves WireGuard's handshake to the other, since two that cross both fail. */
 };
 
 struct pair {
@@ -34,6 +36,8 @@ struct pair {
 void pair_learn(struct pair *p, struct pair_facts facts, int64_t now);
 /* Returns when to send the next probe, which is encrypted if facts.needed; 0: never. */
 int64_t pair_probe_due(const struct pair *p);
+/* Notes that the probe which was due has had its turn. Returns false if it is left out. */
+bool pair_take_probe(struct pair *p, int64_t now);
 /* Takes the answer to a probe that was sent encrypted or not. answer is an enum abi_probe_answer. */
 void pair_hear(struct pair *p, bool encrypted, uint32_t answer, int64_t now);
 /* Returns whether the pair is as the setting says. Otherwise it sets *state. */

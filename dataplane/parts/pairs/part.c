@@ -89,7 +89,8 @@ static bool learn(struct pairs_part *self)
 		const struct pair_facts facts = { .needed = pair_needs_encryption(own->encrypt, here, there),
 			                          .possible = node->encrypts && n->wireguard.n,
 			                          .is_new = own->joined_turn == self->turn ||
-			                                    n->joined_turn == self->turn };
+			                                    n->joined_turn == self->turn,
+			                          .yields = strcmp(own->id.s, n->id.s) > 0 };
 		struct other *o = other_of(self, &n->id);
 		o->addr = addr;
 		pair_learn(&o->pair, facts, now);
@@ -217,12 +218,9 @@ static void probe_and_publish(struct pairs_part *self, int64_t now)
 		struct other *o = e->value;
 		struct pair *p = &o->pair;
 		int64_t due = pair_probe_due(p);
-		if (due && due <= now) {
-			p->probed_at = now;
-			if (open_prober(self)) /* A probe that cannot be sent counts as lost. */
-				(void)prober_test_way(self->prober, &o->addr, p->facts.needed,
-				                      o->tokens[p->facts.needed]);
-		}
+		bool sends = due && due <= now && pair_take_probe(p, now);
+		if (sends && open_prober(self)) /* A probe that cannot be sent counts as lost. */
+			(void)prober_test_way(self->prober, &o->addr, p->facts.needed, o->tokens[p->facts.needed]);
 		self->at = earliest(self->at, pair_probe_due(p));
 		if (p->step != plan_pair_step(&node->pairs, &o->id))
 			node->dirty = node->desired.secret_dirty = true;

@@ -51,6 +51,32 @@ static void the_prefix_is_that_of_the_address(void **)
 	strs_clear(&own);
 }
 
+/* Returns how long the first probe waits. */
+static int64_t first_probe(enum pair_step step, struct pair_facts facts)
+{
+	struct pair p = { .step = step };
+	const int64_t first_turn = 3 * NS_PER_SEC;
+	int64_t now = first_turn;
+
+	pair_learn(&p, facts, NS_PER_SEC);
+	while (!pair_take_probe(&p, now))
+		now = pair_probe_due(&p);
+	return now - first_turn;
+}
+
+static void one_node_leaves_the_handshake_to_the_other(void **)
+{
+	struct pair_facts facts = { .needed = true, .possible = true };
+	assert_int_equal(first_probe(PAIR_CLEAR, facts), 0);
+
+	facts.yields = true;
+	assert_int_equal(first_probe(PAIR_CLEAR, facts), PAIR_YIELD_NS);
+	assert_int_equal(first_probe(PAIR_ENCRYPTED, facts), 0);
+
+	facts.needed = false;
+	assert_int_equal(first_probe(PAIR_READY, facts), 0);
+}
+
 /* ---- two nodes ---- */
 
 #define TICK_NS (10 * NS_PER_MS)
@@ -108,11 +134,10 @@ static void tick(struct world *w)
 	for (int i = 0; i < 2; i++) {
 		struct pair *p = &w->pairs[i];
 		if (w->now >= w->wakes_at[i]) {
+			w->facts.yields = i == 1;
 			pair_learn(p, w->facts, w->now);
-			if (pair_probe_due(p) && pair_probe_due(p) <= w->now) {
-				p->probed_at = w->now;
+			if (pair_probe_due(p) && pair_probe_due(p) <= w->now && pair_take_probe(p, w->now))
 				transmit(w, (struct packet){ PROBE, !i, p->facts.needed });
-			}
 		}
 		w->sent_in_clear += p->step < PAIR_SENDING;
 		transmit(w, (struct packet){ DATA, !i, p->step >= PAIR_SENDING });
@@ -239,9 +264,13 @@ static void the_file_keeps_the_steps(void **)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(addresses_decide),         cmocka_unit_test(the_prefix_is_that_of_the_address),
-		cmocka_unit_test(no_change_loses_a_packet), cmocka_unit_test(a_closed_port_cuts_nothing),
-		cmocka_unit_test(a_pair_never_falls_back),  cmocka_unit_test(an_answer_in_clear_proves_nothing),
+		cmocka_unit_test(addresses_decide),
+		cmocka_unit_test(the_prefix_is_that_of_the_address),
+		cmocka_unit_test(one_node_leaves_the_handshake_to_the_other),
+		cmocka_unit_test(no_change_loses_a_packet),
+		cmocka_unit_test(a_closed_port_cuts_nothing),
+		cmocka_unit_test(a_pair_never_falls_back),
+		cmocka_unit_test(an_answer_in_clear_proves_nothing),
 		cmocka_unit_test(the_file_keeps_the_steps),
 	};
 	return cmocka_run_group_tests_name("pairs", tests, NULL, NULL);
