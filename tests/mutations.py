@@ -195,7 +195,7 @@ MUTATIONS = [
      '{ true, ns, streq(failover, "auto"), max_age_ns }',
      "{ true, ns, true, max_age_ns }"),
     ("mixed: a standby four times too old takes over", "if (age <= max_age_ns)", "if (age <= 4 * max_age_ns)"),
-    ("mixed: a fence never freezes", "return w->armed && are_most(w, silent) &&", "return !w->armed && are_most(w, silent) &&"),
+    ("mixed: a fence never freezes", "return w->armed && silent &&", "return !w->armed && silent &&"),
     ("mixed: each frozen task is thawed", "if (may_thaw(s, t))", "if (may_thaw(s, t) || t->known)"),
     ("mixed: the next machine reboots before the last one is well",
      "if (md_reboot_under_way(n))\n\t\t\treturn n;",

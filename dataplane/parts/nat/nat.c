@@ -497,6 +497,12 @@ const char *nat_problem(const struct nat *n)
 	return n->problem;
 }
 
+bool nat_lacks_path(const struct nat *n, const struct ip_addr *addr)
+{
+	const struct nat_peer *peer = n->active && ip_addr_is_v4(addr) ? paths_peer(&n->paths, nat_number(addr)) : NULL;
+	return peer && paths_greets(&n->paths, peer) && !paths_answers(peer);
+}
+
 static node_id id_at(const struct desired *s, uint32_t addr)
 {
 	struct ip_addr ip;

@@ -40,5 +40,6 @@ bool nat_step(struct nat *n, int64_t now);
 bool nat_stands(struct nat *n, struct nfnl *l);
 /* What does not work; empty: nothing. */
 const char *nat_problem(const struct nat *n);
+bool nat_lacks_path(const struct nat *n, const struct ip_addr *addr);
 /* Replaces out by this node's paths to the others, if it is behind NAT. */
 void nat_describe(const struct nat *n, const struct desired *s, struct dp_paths *out);

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Finds and keeps the paths to nodes behind NAT (nat.h). */
-#include "dataplane/parts/part.h"
+#include "dataplane/parts/nat/part.h"
 
 #include "dataplane/parts/nat/nat.h"
 
@@ -8,6 +7,11 @@ struct nat_part {
 	struct node *node;
 	struct nat *nat;
 };
+
+bool nat_part_lacks_path(const struct nat_part *self, const struct ip_addr *addr)
+{
+	return nat_lacks_path(self->nat, addr);
+}
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 

@@ -58,7 +58,7 @@ struct nat_peer *paths_peer(const struct paths *p, uint32_t node)
 }
 
 /* Do the two exchange hellos? Nodes that are not behind NAT reach each other at their addresses. */
-static bool paths_greets(const struct paths *p, const struct nat_peer *peer)
+bool paths_greets(const struct paths *p, const struct nat_peer *peer)
 {
 	return is_behind_nat(p->self) || is_behind_nat(peer->route.node);
 }

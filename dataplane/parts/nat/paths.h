@@ -66,5 +66,7 @@ struct nat_peer *paths_peer(const struct paths *p, uint32_t node);
 int64_t paths_step(struct paths *p, int64_t now);
 /* Takes a datagram, which anybody may have sent. paths_step is due afterwards. */
 void paths_hear(struct paths *p, struct nat_path source, const uint8_t *data, size_t n, int64_t now);
+/* Do the two exchange hellos? They do if one is behind NAT. */
+bool paths_greets(const struct paths *p, const struct nat_peer *peer);
 /* Has its path answered lately? */
 bool paths_answers(const struct nat_peer *peer);

@@ -7,10 +7,12 @@
 #include "base/os/fs.h"
 #include "base/os/log.h"
 #include "bpf/abi.h"
+#include "dataplane/parts/nat/part.h"
 #include "dataplane/parts/pairs/pair.h"
 #include "dataplane/parts/pairs/steps_file.h"
 #include "dataplane/probe/probe.h"
 
+#define PATH_NS (5 * NS_PER_SEC)   /* After so long, a path may work although no daemon answers its hellos. */
 #define GATHER_NS (50 * NS_PER_MS) /* The changes of this time share one pass and one write of the file. */
 
 struct other {
@@ -22,6 +24,7 @@ struct other {
 
 struct pairs_part {
 	struct node *node;
+	const struct nat_part *nat;
 	char *path;
 	struct map others;   /* node id -> struct other */
 	struct map by_token; /* the text of a token -> struct other */
@@ -209,6 +212,12 @@ static void read_answers(struct pairs_part *self, int64_t now)
 	}
 }
 
+/* A handshake that finds no path through NAT is repeated only after 5 s. */
+static bool awaits_path(const struct pairs_part *self, const struct other *o, int64_t now)
+{
+	return now - o->pair.since < PATH_NS && nat_part_lacks_path(self->nat, &o->addr);
+}
+
 static void probe_and_publish(struct pairs_part *self, int64_t now)
 {
 	struct node *node = self->node;
@@ -218,7 +227,7 @@ static void probe_and_publish(struct pairs_part *self, int64_t now)
 		struct other *o = e->value;
 		struct pair *p = &o->pair;
 		int64_t due = pair_probe_due(p);
-		bool sends = due && due <= now && pair_take_probe(p, now);
+		bool sends = due && due <= now && !awaits_path(self, o, now) && pair_take_probe(p, now);
 		if (sends && open_prober(self)) /* A probe that cannot be sent counts as lost. */
 			(void)prober_test_way(self->prober, &o->addr, p->facts.needed, o->tokens[p->facts.needed]);
 		self->at = earliest(self->at, pair_probe_due(p));
@@ -234,11 +243,12 @@ static void probe_and_publish(struct pairs_part *self, int64_t now)
 
 /* ---- the part ------------------------------------------------------------------------------------- */
 
-static int on_open(void *arg, const struct parts *, struct mesh_err *err)
+static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
 {
 	struct pairs_part *self = arg;
 	CLEAN_BUF struct buf text = { 0 };
 
+	self->nat = others->nat;
 	self->path = xasprintf("%s/encrypted-pairs", self->node->config.state_dir);
 	int rc = fs_read(self->path, STEPS_FILE_MAX, &text, err);
 	if (rc)

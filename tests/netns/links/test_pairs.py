@@ -22,7 +22,6 @@ from tap import TUNNEL_PORT, WIREGUARD_PORT, Tap
 MARKER = b"password=k7Qm2"
 ADDRESSES = {False: ("198.51.100.11", "203.0.113.12", "198.51.100.13"), True: ("2001:db8:1::11", "2001:db8:2::12", "2001:db8:1::13")}
 CLIENT, FLOATING = "192.0.2.9", "198.51.100.50"
-ENCRYPTED, CLEAR = "all traffic with a node is encrypted", "traffic with a node is encrypted no longer"
 
 
 @dataclass
@@ -163,7 +162,8 @@ def test_only_programs_send_and_a_pair_never_falls_back(network: Network) -> Non
     wait_for(lambda: "cannot" in net.n1.meshctl("node", "inspect", "--pretty", "n1").stdout, 20, "n1 to have the nft driver")
     with here.connected(far.address("net"), 9000, udp=True) as s:
         s.send(MARKER)
-    assert here.dial(far.address("net"), ECHO_PORT) != "open"
+    with pytest.raises(OSError):
+        say(here, far.address("net"), ECHO_PORT)
     assert not net.tap.read().marked
     assert "meshwg" not in net.n1.ip("link")
 
