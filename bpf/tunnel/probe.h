@@ -79,7 +79,8 @@ GLOBAL_SUBPROG int answer_probe(struct __sk_buff *skb, __be32 node)
 /* The answer goes the way that the probe has come, so each way can be tested while the other is broken. */
 static __always_inline int probe(struct __sk_buff *skb, const struct arrival *a)
 {
+	__u32 vni = a->secret ? ABI_PROBE_VNI | ABI_BY_WIREGUARD : ABI_PROBE_VNI;
 	int rc = answer_probe(skb, a->node);
 
-	return rc == DIALLED ? send_to_node(skb, a->node, ABI_PROBE_VNI | (a->secret ? ABI_BY_WIREGUARD : 0)) : rc;
+	return rc == DIALLED ? send_to_node(skb, a->node, vni) : rc;
 }
