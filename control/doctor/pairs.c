@@ -65,7 +65,7 @@ uint32_t pairs_port(const struct store *s, const struct md_node *a, const struct
 		return tunnel_port(s);
 
 	LIST_EACH(&report->listed, const struct dp_pair_status, p)
-		if (streq(p->node.s, b->meta.id) && p->state == DP_PAIR_IN_CLEAR)
+		if (p->state == DP_PAIR_IN_CLEAR && streq(p->node.s, b->meta.id))
 			return tunnel_port(s);
 	return tunnel_port(s) + DOCTOR_WIREGUARD_PORT;
 }
@@ -341,7 +341,7 @@ struct finding *pair_fault_tell(const struct store *s, const struct pair_fault *
 static const struct doctor_node *report_of(const struct doctor_node *reports, size_t n, const struct md_node *node)
 {
 	for (size_t i = 0; i < n; i++)
-		if (streq(reports[i].id.s, node->meta.id))
+		if (!strcmp(reports[i].id.s, node->meta.id))
 			return &reports[i];
 	return NULL;
 }
