@@ -406,10 +406,9 @@ static void on_remove(struct tk *t, struct tk_actions *out)
 /* A standalone container fails: its user gets the reason at once, and its restart policy tries again. */
 static void on_unmounted(struct tk *t, const struct tk_event *e, struct tk_actions *out)
 {
-	char why[400];
 	if (t->phase != TK_PREPARE)
 		return;
-	snprintf(why, sizeof(why), "%.300s is in /etc/fstab, and is not mounted", e->text ? e->text : "");
+	const char *why = e->text ?: "";
 	if (t->standalone) {
 		reject(t, out, e, why);
 		return;

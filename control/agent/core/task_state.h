@@ -38,7 +38,7 @@ enum tk_event_kind {
 	TK_PREPARED,
 	TK_PREPARE_FAILED,
 	TK_SLOW,      /* text: the paths that it waits for */
-	TK_UNMOUNTED, /* the preparation has ended without a result; text: the mount point that it waits for */
+	TK_UNMOUNTED, /* the preparation has ended without a result; text: why it waits for a mount */
 	TK_CREATED,
 	TK_ATTACHED,
 	TK_ATTACH_FAILED,

@@ -280,6 +280,12 @@ static char *missing_mount(const struct preparation *pr)
 	return found;
 }
 
+static void await_mount(struct preparation *pr, const char *mount, const char *why)
+{
+	finish_with(pr,
+	            &(struct tk_event){ .kind = TK_UNMOUNTED, .cause = CAUSE_MOUNT, .text = why, .subject = mount });
+}
+
 /* ---- the runtime's configuration ---- */
 
 static int make_spec(struct preparation *pr, struct mesh_err *err)
@@ -347,8 +353,13 @@ static void configure(struct preparation *pr)
 	}
 	CLEAN_FREE char *mount = missing_mount(pr);
 	if (mount) {
-		finish_with(pr, &(struct tk_event){
-					.kind = TK_UNMOUNTED, .cause = CAUSE_MOUNT, .text = mount, .subject = mount });
+		CLEAN_FREE char *why = xasprintf("%.300s is in " FSTAB ", and is not mounted", mount);
+		await_mount(pr, mount, why);
+		return;
+	}
+	struct mesh_err absent = { 0 };
+	if (p->volumes.make.n && volumes_check_disk(t->a->volumes_dir, &absent)) {
+		await_mount(pr, t->a->volumes_dir, absent.msg);
 		return;
 	}
 	binds_note(t->a->state_dir, &t->rec.task);

@@ -22,6 +22,7 @@
 #define META_MAX (1u << 20)
 #define BLOCK_MIN 1024
 #define KNOWN ".known"
+#define MARKER "/.disk" /* This empty file is in a directory that has had a noted volume. */
 
 #define T agent_volume
 SCHEMA(SF(1, STR, "Name", name, 0),
@@ -148,10 +149,55 @@ bool volumes_list(const char *dir, struct str_list *out)
 	return whole;
 }
 
+/* Folders do not count, because their files are elsewhere, and they are described without the disk too. */
+static bool is_disk_absent(const char *dir)
+{
+	CLEAN_FREE char *marker = xasprintf("%s" MARKER, dir);
+	if (!is_absent(marker))
+		return false;
+
+	CLEAN_FREE char *known = xasprintf("%s" KNOWN, dir);
+	CLEAN_MAP struct map names = { 0 };
+	(void)add_names(known, &names); /* Notes that cannot be read prove no absence. */
+
+	bool any_absent = false;
+	MAP_FOREACH(&names, e) {
+		if (folder_is_name(e->key))
+			continue;
+
+		CLEAN_FREE char *path = xasprintf("%s/%s", dir, e->key);
+		if (!is_absent(path))
+			return false;
+		any_absent = true;
+	}
+	return any_absent;
+}
+
+int volumes_check_disk(const char *dir, struct mesh_err *err)
+{
+	if (!is_disk_absent(dir))
+		return 0;
+	return mesh_fail(err, MESH_E_CONFLICT,
+	                 "all volumes of this node are missing from %s: mount their disk. If it is lost for good, "
+	                 "remove or restore them: see meshctl why",
+	                 dir);
+}
+
+static void mark_disk(const char *dir)
+{
+	CLEAN_FREE char *marker = xasprintf("%s" MARKER, dir);
+	(void)mknod(marker, S_IFREG | 0600, 0); /* Without it, the disk is known by its volumes. */
+}
+
 int volume_remember(const char *dir, const struct agent_volume *v, struct mesh_err *err)
 {
+	if (smap_get(&v->labels, VOLUME_ANONYMOUS) && !v->stamp.generation)
+		return 0;
+	if (!v->path)
+		mark_disk(dir);
+
 	CLEAN_FREE char *known = xasprintf("%s" KNOWN, dir), *note = xasprintf("%s/%s", known, v->name);
-	if ((smap_get(&v->labels, VOLUME_ANONYMOUS) && !v->stamp.generation) || !access(note, F_OK))
+	if (!access(note, F_OK))
 		return 0;
 	if ((mkdir(known, 0700) && errno != EEXIST) || (mknod(note, S_IFREG | 0600, 0) && errno != EEXIST))
 		return mesh_fail(err, -errno, "cannot create '%s'", note);
@@ -308,6 +354,9 @@ int volume_make(const char *dir, const struct agent_volume *v, struct mesh_err *
 	CLEAN_FREE char *final = xasprintf("%s/%s", dir, v->name);
 	if (access(final, F_OK) == 0)
 		return 0;
+	if (!v->path && volumes_check_disk(dir, err))
+		return MESH_E_CONFLICT;
+
 	fs_remove_tree(tmp); /* left by a meshd that was killed */
 	int rc = fs_make_dirs(data, 0755, err);
 	if (!rc)

@@ -54,6 +54,8 @@ bool volume_name_ok(const char *name);
 struct wire_volume *volume_find(const char *dir, const char *name, struct wire_volume *out);
 /* The names of all volumes, also of the missing ones, sorted. False: a directory cannot be read. */
 bool volumes_list(const char *dir, struct str_list *out);
+/* MESH_E_CONFLICT: the disk with the node's volumes is absent, so its mount would hide a new volume. */
+[[nodiscard]] int volumes_check_disk(const char *dir, struct mesh_err *err);
 /* Notes that the node has the volume, which volume_make does by itself. */
 [[nodiscard]] int volume_remember(const char *dir, const struct agent_volume *v, struct mesh_err *err);
 /* Takes that back. False: it was not noted. */
@@ -65,7 +67,7 @@ bool volume_disown(const char *dir, const char *name);
                                     struct mesh_err *err);
 /* Takes its passes from a volume that has no files. No other thread may be changing it. */
 void volume_forget_passes(const char *dir, const char *name);
-/* Creates a volume from v, which has a name. An existing volume is not changed. */
+/* Creates a volume from v, which has a name. An existing volume is not changed. Fails while the disk is absent. */
 [[nodiscard]] int volume_make(const char *dir, const struct agent_volume *v, struct mesh_err *err);
 /* Replaces the description of an existing volume. */
 [[nodiscard]] int volume_rewrite(const char *dir, const struct agent_volume *v, struct mesh_err *err);

@@ -111,6 +111,24 @@ def test_a_plain_prune_keeps_a_volume_that_was_just_written(fresh_lab: Callable[
     assert (data / "rows").exists()
 
 
+def test_a_task_gets_no_new_volume_while_the_disk_is_absent(fresh_lab: Callable[..., Lab]) -> None:
+    lab = fresh_lab(nodes=1, plane="nft")
+    volumes, disk = Path(lab.state(1), "volumes"), Path(lab.state(1), "disk")
+    lab.meshctl(1, "volume", "create", "earlier")
+    volumes.rename(disk)
+    volumes.mkdir()
+
+    deploy(lab, image=IMAGE, volumes=["/data"])
+    wait_for(lambda: "mount their disk" in lab.meshctl(1, "service", "ps", "--no-trunc", "shop_db").stdout, what="the task to wait")
+    assert "mount their disk" in lab.meshctl(1, "volume", "create", "later", rc=1).stderr
+    assert not list(volumes.glob("*/_data"))
+
+    volumes.rename(volumes.with_name("hidden"))
+    disk.rename(volumes)
+    in_task(lab, "echo row >/data/rows")
+    assert list(volumes.glob("*/_data/rows")) and len(lab.tasks("shop_db")) == 1
+
+
 def test_a_rename_stops_until_the_data_has_a_name(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
     lab = fresh_lab(nodes=1, plane="nft")
 

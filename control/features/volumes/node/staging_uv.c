@@ -115,7 +115,10 @@ static int check_left_by_move(const struct agent *a, const struct agent_volume *
 	const struct wire_volume *found = volume_find(a->volumes_dir, copy->name, &disk);
 	disk.empty = empty;
 	str_set(&disk.name, agent_volume_title(copy));
-	return md_copy_replaceable(found, copy->created_at, &copy->stamp, &copy->passes, err);
+	int rc = md_copy_replaceable(found, copy->created_at, &copy->stamp, &copy->passes, err);
+	if (rc || copy->path)
+		return rc;
+	return volumes_check_disk(a->volumes_dir, err);
 }
 
 int staging_check_stopped(struct agent *a, const char *name, struct mesh_err *err)

@@ -32,7 +32,7 @@ static void play_one(struct tk *t, const char *word, char *out, size_t cap)
 		{ "noimage", { .kind = TK_IMAGE_FAILED, .text = "No such image: x" } },
 		{ "prepared", { .kind = TK_PREPARED } },
 		{ "unprepared", { .kind = TK_PREPARE_FAILED, .text = "bad mount" } },
-		{ "nodisk", { .kind = TK_UNMOUNTED, .text = "/mnt" } },
+		{ "nodisk", { .kind = TK_UNMOUNTED, .text = "/mnt is in /etc/fstab, and is not mounted" } },
 		{ "created", { .kind = TK_CREATED } },
 		{ "attached", { .kind = TK_ATTACHED } },
 		{ "unattached", { .kind = TK_ATTACH_FAILED, .text = "no net" } },

@@ -106,6 +106,44 @@ static void a_volume_of_an_earlier_release_is_missed_too(void **)
 	assert_false(is_usable(&(struct md_stamp){ .id = ID }));
 }
 
+static int make_other(void)
+{
+	return volume_make(VOLUMES, &(struct agent_volume){ (char[]){ "other" }, .created_at = ID }, NULL);
+}
+
+static void no_volume_is_made_where_the_disk_would_hide_it(void **)
+{
+	assert_int_equal(rename(VOLUMES, "unmounted"), 0);
+	assert_int_equal(mkdir(VOLUMES, 0700), 0);
+	assert_int_equal(make_other(), MESH_E_CONFLICT);
+	assert_true(volume_empty(VOLUMES));
+
+	assert_int_equal(rename("unmounted", VOLUMES), 0);
+	assert_int_equal(make_other(), 0);
+}
+
+static void a_lost_disk_is_not_awaited_once_its_volumes_are_removed(void **)
+{
+	fs_remove_tree(VOLUMES);
+	assert_int_equal(make_other(), MESH_E_CONFLICT);
+	assert_true(volume_disown(VOLUMES, rows));
+	assert_int_equal(make_other(), 0);
+}
+
+static void the_loss_of_the_only_volume_is_no_absent_disk(void **)
+{
+	fs_remove_tree(VOLUMES "/rows");
+	assert_int_equal(make_other(), 0);
+}
+
+static void a_disk_without_the_marker_is_known_by_its_volumes(void **)
+{
+	assert_int_equal(rename(VOLUMES, "former"), 0);
+	assert_int_equal(mkdir(VOLUMES, 0700), 0);
+	assert_int_equal(rename("former/rows", VOLUMES "/rows"), 0);
+	assert_int_equal(make_other(), 0);
+}
+
 static void a_fill_that_was_cut_off_goes_on(void **)
 {
 	const struct oci_copy copy = { (char[]){ VOLUMES "/rows/_data" }, (char[]){ "." }, (char[]){ "/app" } };
@@ -174,6 +212,10 @@ int main(void)
 		cmocka_unit_test_setup(a_disk_has_the_passes_that_it_made, on_a_new_disk),
 		cmocka_unit_test_setup(a_full_disk_takes_a_stamp, on_a_new_disk),
 		cmocka_unit_test_setup(a_volume_of_an_earlier_release_is_missed_too, on_a_new_disk),
+		cmocka_unit_test_setup(no_volume_is_made_where_the_disk_would_hide_it, on_a_new_disk),
+		cmocka_unit_test_setup(a_lost_disk_is_not_awaited_once_its_volumes_are_removed, on_a_new_disk),
+		cmocka_unit_test_setup(the_loss_of_the_only_volume_is_no_absent_disk, on_a_new_disk),
+		cmocka_unit_test_setup(a_disk_without_the_marker_is_known_by_its_volumes, on_a_new_disk),
 		cmocka_unit_test_setup(a_fill_that_was_cut_off_goes_on, on_a_new_disk),
 		cmocka_unit_test(labels_of_standbys),
 		cmocka_unit_test(the_age_of_a_standby_is_limited),

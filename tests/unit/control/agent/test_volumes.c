@@ -117,6 +117,8 @@ static void half_written_ones_are_recovered(void **)
 	volumes_sweep(dir);
 	assert_int_equal(volume_hide(dir, "lost", &err), 0);
 	volumes_sweep(dir);
+	snprintf(path, sizeof(path), "%s/.disk", dir);
+	assert_int_equal(unlink(path), 0);
 	assert_int_equal(rmdir(dir), 0);
 	CLEAN_FREE char *known = xasprintf("%s.known", dir);
 	fs_remove_tree(known);
