@@ -549,6 +549,38 @@ int kern_route_del(struct kern *k, const struct kern_route *r)
 	return rc == -ENOENT || rc == -ENODEV || rc == -ESRCH ? 0 : rc;
 }
 
+static bool is_route_by(struct rtnl_route *r, int ifindex)
+{
+	return rtnl_route_get_type(r) == RTN_UNICAST && rtnl_route_get_nnexthops(r) == 1 &&
+	       rtnl_route_nh_get_ifindex(rtnl_route_nexthop_n(r, 0)) == ifindex;
+}
+
+static int limit_route(struct kern *k, struct rtnl_route *r, uint32_t was, uint32_t mtu)
+{
+	uint32_t now = 0;
+	(void)rtnl_route_get_metric(r, RTAX_MTU, &now); /* It fails if there is none. */
+	if (now == mtu || (now && now != was))
+		return 0;
+
+	int nle = mtu ? rtnl_route_set_metric(r, RTAX_MTU, mtu) : rtnl_route_unset_metric(r, RTAX_MTU);
+	return errno_of(nle ?: rtnl_route_add(k->sk, r, NLM_F_REPLACE));
+}
+
+/* Of several routes to one destination the cache has the first, which is the one in use and the one that is replaced. */
+int kern_routes_limit(struct kern *k, int ifindex, uint32_t was, uint32_t mtu)
+{
+	struct nl_cache *all;
+	int rc = errno_of(rtnl_route_alloc_cache(k->sk, AF_INET, 0, &all));
+	if (rc)
+		return rc;
+
+	for (struct nl_object *o = nl_cache_get_first(all); o && !rc; o = nl_cache_get_next(o))
+		if (is_route_by((struct rtnl_route *)o, ifindex))
+			rc = limit_route(k, (struct rtnl_route *)o, was, mtu);
+	nl_cache_free(all);
+	return rc;
+}
+
 int kern_loopback6_by(struct kern *k, int ifindex)
 {
 	const struct kern_route to = { .ifindex = ifindex, .dst.b = { [15] = 1 }, .prefix = 128, .local = true };

@@ -111,6 +111,8 @@ struct kern_setting {
 [[nodiscard]] int kern_host_addr(struct kern *k, int ifindex, const struct ip_addr *ip, bool add);
 /* via NULL: on link. dst with prefix 0 is the default route. protocol marks whose it is. */
 [[nodiscard]] int kern_route_set(struct kern *k, const struct kern_route *r);
+/* Gives the IPv4 routes by a link this MTU, or none with 0. A route keeps an MTU of its own unless that is `was`. */
+[[nodiscard]] int kern_routes_limit(struct kern *k, int ifindex, uint32_t was, uint32_t mtu);
 [[nodiscard]] int kern_route_del(struct kern *k, const struct kern_route *r);
 /* Lets packets that come in by the device be for ::1, once they are translated. */
 [[nodiscard]] int kern_loopback6_by(struct kern *k, int ifindex);

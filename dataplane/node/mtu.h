@@ -4,8 +4,6 @@
 
 #include "dataplane/node/node.h"
 
-#define WIRE_MTU_MIN6 1280 /* below it the kernel gives a device no IPv6 */
-
 uint32_t mtu_clamp(uint32_t link_mtu);
 /* The largest IP packet that reaches another node unfragmented. */
 uint32_t mtu_of_tunnel(const struct node *node);

@@ -273,6 +273,23 @@ static int set_default_route(struct kern *k, const struct wire_iface *i, int ifi
 	return kern_route_set(k, &r);
 }
 
+/* An interface below 1280 bytes has no IPv6, which only its device's MTU can say. */
+static uint32_t device_mtu_of(const struct wire_iface *i, uint32_t present)
+{
+	return i->stays_wide && i->mtu >= WIRE_MTU_MIN6 && present > i->mtu ? present : i->mtu;
+}
+
+/* Holds what the task sends to i->mtu, from inside its namespace. was: the earlier value of that. */
+static int limit_sending(struct kern *k, const struct wire_iface *i, int ifindex, uint32_t was)
+{
+	int rc = kern_routes_limit(k, ifindex, was, i->device_mtu > i->mtu ? i->mtu : 0);
+	if (rc || ip_addr_is_none(&i->ip6) || i->mtu < WIRE_MTU_MIN6)
+		return rc;
+
+	CLEAN_FREE char *path = xasprintf("net/ipv6/conf/%s/mtu", i->name), *text = xasprintf("%u", i->mtu);
+	return sysctl_set(path, text);
+}
+
 /* Configures an interface, from inside the task's namespace. metric6 is that of the task's default route for IPv6. */
 static int set_inside(struct kern *k, const struct wire_iface *i, int ifindex, uint32_t metric6, struct mesh_err *err)
 {
@@ -284,7 +301,7 @@ static int set_inside(struct kern *k, const struct wire_iface *i, int ifindex, u
 		no_ipv6(conf6, i->name);
 	int rc = i->ipv6_only ? 0 : kern_addr_set(k, ifindex, &i->ip, i->prefix);
 	if (!rc)
-		rc = kern_link_up_with(k, ifindex, i->mtu, task_end, ARRAY_SIZE(task_end));
+		rc = kern_link_up_with(k, ifindex, i->device_mtu, task_end, ARRAY_SIZE(task_end));
 	if (!rc && !i->ipv6_only)
 		rc = kern_neigh_set(k, &gw);
 	if (rc)
@@ -296,7 +313,10 @@ static int set_inside(struct kern *k, const struct wire_iface *i, int ifindex, u
 	if (rc)
 		return mesh_fail(err, rc, "%s: IPv6 address (is IPv6 switched off in this kernel?)", i->name);
 	rc = set_default_route(k, i, ifindex);
-	return rc ? mesh_fail(err, rc, "%s: default route", i->name) : 0;
+	if (rc)
+		return mesh_fail(err, rc, "%s: default route", i->name);
+	rc = i->device_mtu > i->mtu ? limit_sending(k, i, ifindex, i->mtu) : 0;
+	return rc ? mesh_fail(err, rc, "%s: MTU of its routes", i->name) : 0;
 }
 
 /* Is the host end's other end the device of that name in there? */
@@ -381,13 +401,14 @@ static int host_end(struct wire *w, int ns, struct wire_iface *i, bool *made, st
 			rc = -ENODEV;
 		}
 	}
+	i->device_mtu = device_mtu_of(i, rc ? 0 : host.mtu);
 	if (rc == -ENODEV) {
 		*made = true;
 		rc = make_veth(w, ns, i, &host, err);
 		if (rc)
 			return rc;
-	} else if (!rc && host.mtu != i->mtu) { /* the underlay's MTU changed while no daemon ran */
-		rc = kern_link_up(w->k, host.ifindex, i->mtu);
+	} else if (!rc && host.mtu != i->device_mtu) { /* the underlay's MTU changed while no daemon ran */
+		rc = kern_link_up(w->k, host.ifindex, i->device_mtu);
 	}
 	if (rc)
 		return mesh_fail(err, rc, "veth %s", i->host_name);
@@ -396,21 +417,29 @@ static int host_end(struct wire *w, int ns, struct wire_iface *i, bool *made, st
 	return 0;
 }
 
-int wire_set_mtu(struct wire *w, int ns, const struct wire_iface *i, struct mesh_err *err)
+int wire_set_mtu(struct wire *w, int ns, struct wire_iface *i, uint32_t mtu, struct mesh_err *err)
 {
 	struct inside in;
 	struct kern_link l;
+	const uint32_t was = i->mtu;
+	const bool was_limited = i->device_mtu > was;
+
+	i->widest_mtu = was > i->widest_mtu ? was : i->widest_mtu;
+	i->mtu = mtu;
+	i->device_mtu = device_mtu_of(i, i->device_mtu);
 	int rc = enter_task(ns, &in, err);
 	if (rc)
 		return rc;
 	rc = kern_link_get(in.k, i->name, &l);
 	if (!rc)
-		rc = kern_link_up(in.k, l.ifindex, i->mtu);
+		rc = kern_link_up(in.k, l.ifindex, i->device_mtu);
+	if (!rc && (was_limited || i->device_mtu > mtu))
+		rc = limit_sending(in.k, i, l.ifindex, was);
 	if (!rc && i->single_sctp)
 		rc = link_stop_offload((unsigned)l.ifindex, "tx-sctp-segmentation");
 	leave_task(&in);
 	if (!rc)
-		rc = kern_link_up(w->k, i->ifindex, i->mtu);
+		rc = kern_link_up(w->k, i->ifindex, i->device_mtu);
 	return rc ? mesh_fail(err, rc, "MTU %u of %s", i->mtu, i->name) : 0;
 }
 

@@ -27,6 +27,8 @@ struct wire {
 	bool forwards6;          /* wire_forward6() has been called */
 };
 
+#define WIRE_MTU_MIN6 1280 /* below it the kernel gives a device no IPv6 */
+
 /* One interface of a task. */
 struct wire_iface {
 	char host_name[IFNAMSIZ], name[IFNAMSIZ]; /* name: eth0 ... inside the task */
@@ -41,6 +43,8 @@ struct wire_iface {
 	bool out6;                /* the host forwards what leaves the network by IPv6 */
 	bool routed6;             /* the same for what stays there: nobody answers neighbour discovery */
 	uint32_t mtu, widest_mtu; /* widest_mtu: of its earlier ones */
+	uint32_t device_mtu; /* set by wire_task. If it exceeds mtu, the task's routes hold what it sends to mtu. */
+	bool stays_wide;     /* The devices do not shrink, so open connections keep the size of their packets. */
 	bool default_route;
 	bool has_clients; /* clients of published ports may arrive by it */
 	bool shared;      /* other tasks have interfaces in the same namespace */
@@ -75,8 +79,8 @@ struct mnl_socket;
 void wire_tunnel6(struct wire *w, bool on);
 /* All interfaces of a task whose namespace is ns. On an error nothing new is left. */
 [[nodiscard]] int wire_task(struct wire *w, int ns, struct wire_iface *ifaces, size_t n, struct mesh_err *err);
-/* Both ends get i->mtu. */
-[[nodiscard]] int wire_set_mtu(struct wire *w, int ns, const struct wire_iface *i, struct mesh_err *err);
+/* Changes i->mtu while the task runs. */
+[[nodiscard]] int wire_set_mtu(struct wire *w, int ns, struct wire_iface *i, uint32_t mtu, struct mesh_err *err);
 /*
  * Turns IPv6 forwarding on. Devices that learn their routes from routers go on doing so, which the kernel ends otherwise.
  */

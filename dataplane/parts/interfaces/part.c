@@ -119,6 +119,7 @@ static int resolve_overlay(struct node *node, const struct dp_task *t, const str
 	out->routed = net->routed;
 	out->wire.has_clients = net->ingress;
 	out->wire.mtu = mtu_of_task(node, t, net);
+	out->wire.stays_wide = node->pairs.count;
 	out->wire.next_hop = node->driver->routes && ID_EQ(t->id, node->desired.self); /* nft/rules_proxied.c */
 	out->wire.single_sctp = node->pairs.count || task_is_secret(node, t);
 	return mtu_check(node, net, err);
@@ -131,6 +132,7 @@ static int resolve_local(struct interfaces_part *self, const struct dp_task *t, 
 	out->wire.gateway = node->local.gateway;
 	out->wire.prefix = node->local.prefix;
 	out->wire.mtu = mtu_of_task(node, t, NULL);
+	out->wire.stays_wide = node->pairs.count;
 	if (wire_adopt_addr(&node->wire, ns, out->wire.host_name, out->wire.name, &out->wire.ip))
 		return 0;
 	return local_addr(self, &out->wire.ip, err);

@@ -24,10 +24,9 @@ static void follow_task(struct node *node, struct dp_task *t)
 		uint32_t mtu = mtu_of_task(node, t, map_get(&node->desired.networks, t->nets.v[i].network.s));
 		if (ns < 0 || mtu == w->mtu)
 			continue;
-		w->widest_mtu = w->mtu > w->widest_mtu ? w->mtu : w->widest_mtu;
-		w->mtu = mtu;
+		w->stays_wide |= node->pairs.count > 0;
 		w->single_sctp |= node->pairs.count > 0;
-		int rc = wire_set_mtu(&node->wire, ns, w, &err);
+		int rc = wire_set_mtu(&node->wire, ns, w, mtu, &err);
 		if (rc)
 			log_warn("a task's interface keeps its old MTU task=%s interface=%s error=%s", t->id.s, w->name,
 			         mesh_err_text(&err, rc));

@@ -9,7 +9,7 @@ import socket
 import struct
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 
@@ -21,6 +21,7 @@ from tap import TUNNEL_PORT, WIREGUARD_PORT, Tap
 
 MARKER = b"password=k7Qm2"
 ADDRESSES = {False: ("198.51.100.11", "203.0.113.12", "198.51.100.13"), True: ("2001:db8:1::11", "2001:db8:2::12", "2001:db8:1::13")}
+IP_MTU, IPV6_MTU = 14, 24
 CLIENT, FLOATING = "192.0.2.9", "198.51.100.50"
 
 
@@ -60,8 +61,13 @@ def set_encryption(cluster: Cluster, mode: str) -> None:
     cluster.manager.meshctl("swarm", "update", f"--encrypt={mode}")
 
 
-def mtu_of(task: Task) -> int:
-    return min(int(line) for line in task.exec("sh", "-c", "cat /sys/class/net/eth*/mtu").stdout.split())
+def mtus_of(task: Task, other: Task) -> set[int]:
+    """Returns the largest packets that the task sends to the other one by both protocols, and to the outside."""
+    def towards(address: str) -> int:
+        with task.connected(address, 9, udp=True) as s:
+            return s.getsockopt(socket.IPPROTO_IPV6, IPV6_MTU) if ":" in address else s.getsockopt(socket.IPPROTO_IP, IP_MTU)
+
+    return {towards(address) for address in (other.address("net"), other.address("net", six=True), CLIENT)}
 
 
 def tunnelled(vni: int, task: Task, network: str, source: Task) -> bytes:
@@ -190,8 +196,7 @@ def steady_clients(here: Task, far: Task, client: Machine, node: str) -> Iterato
             here.ask(far.address("net"), 8000, udp=True, size=1422, seconds=5 * PATIENCE)
             client.ask(node, 8002, seconds=5 * PATIENCE)
 
-    def guarded(job: object, *args: object) -> None:
-        assert callable(job)
+    def guarded(job: Callable[..., None], *args: object) -> None:
         try:
             job(*args)
         except OSError as e:
@@ -210,30 +215,50 @@ def steady_clients(here: Task, far: Task, client: Machine, node: str) -> Iterato
     assert not errors
 
 
+@contextmanager
+def download(task: Task, server: Machine) -> Iterator[Callable[[], None]]:
+    """The task connects to the server. Yields a function that has the server send it one packet of the first size."""
+    with server.socket() as listener:
+        listener.bind((CLIENT, 9001))
+        listener.listen()
+        with task.connected(CLIENT, 9001, seconds=5 * PATIENCE) as s, listener.accept()[0] as served:
+            size = served.getsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG)
+
+            def goes_on() -> None:
+                served.sendall(b"x" * size)
+                assert len(s.recv(size)) == size
+
+            yield goes_on
+
+
 def test_changes_of_the_setting_lose_nothing(network: Network) -> None:
     net = internet(network)
     at1, at2, _ = ADDRESSES[False]
     cluster = network.cluster({net.n1: at1, net.n2: at2})
     set_encryption(cluster, "never")
-    cluster.overlay("net")
+    cluster.overlay("net", "--ipv6")
     cluster.create("far", net.n2, "--network", "net", "-p", f"7002:{ECHO_PORT}", "-p", "8002:8000")
     here, far = cluster.service("here", net.n1, "--network", "net"), cluster.task("far")
     here.wait_answer(far.address("net"), 8000, udp=True)
     net.client.wait_answer(at1, 8002)
 
-    with steady_clients(here, far, net.client, at1):
+    net.router.nft("table ip quiet { chain through { type filter hook forward priority 0; ip protocol icmp drop; }; }")
+    with steady_clients(here, far, net.client, at1), download(far, net.client) as goes_on:
         for mode, mtu in ("auto", 1370), ("always", 1370), ("never", 1450), ("always", 1370):
             set_encryption(cluster, mode)
             net.tap.read()
             assert say(here, far.address("net"), ECHO_PORT)
             assert bool(net.tap.read().marked) == (mode == "never")
-            assert mtu_of(here) == mtu_of(far) == mtu
+            assert mtus_of(here, far) == mtus_of(far, here) == {mtu}
+            goes_on()
 
         net.n2.stop()
         assert say(here, far.address("net"), ECHO_PORT)
         net.n2.start()
         wait_for(lambda: net.n1.get("/nodes/n2")["Status"]["State"] == "ready", 20, "n2 to be back")
         assert say(here, far.address("net"), ECHO_PORT)
+        wait_for(lambda: "taken over from before tasks=1" in net.n2.log() and mtus_of(far, here) == {1370}, 20, "n2 to have its task again")
+        goes_on()
 
     seen = net.tap.read()
     assert not seen.marked and not seen.frames[TUNNEL_PORT], seen
