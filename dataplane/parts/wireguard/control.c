@@ -166,9 +166,18 @@ int wg_control_read(struct wg_control *c, struct wg_device *out)
 	return 0;
 }
 
+/* wireguard-go can deadlock if its key changes during a handshake. So wg_control_repair starts another process. */
 int wg_control_renew_key(struct wg_control *c)
 {
-	return c->kernel ? wg_set_key(c->kernel, c->ifindex, c->port) : judge(c, wg_process_renew_key(c->process));
+	if (c->kernel)
+		return wg_set_key(c->kernel, c->ifindex, c->port);
+
+	int rc = wg_process_renew_key(c->process);
+	if (!rc && c->process->pid) {
+		wg_process_stop(c->process);
+		c->process->start_at = clock_mono_ns();
+	}
+	return rc;
 }
 
 int wg_control_set_peer(struct wg_control *c, const struct wg_peer *p)

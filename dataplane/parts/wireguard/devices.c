@@ -43,6 +43,7 @@ int wireguard_renew(struct wireguard_part *self)
 	struct wg_device now = { 0 };
 
 	int rc = wg_control_renew_key(&w->control);
+	wg_control_repair(&w->control, &w->peers);
 	if (!rc)
 		rc = wg_control_read(&w->control, &now);
 	if (!rc)

@@ -245,8 +245,6 @@ int wg_process_renew_key(struct wg_process *p)
 	uint8_t key[WG_KEY];
 	int rc = getrandom(key, sizeof(key), 0) == sizeof(key) ? 0 : -errno;
 
-	if (!rc && p->pid)
-		rc = uapi_set_key(&p->uapi, key);
 	if (!rc)
 		memcpy(p->private_key, key, sizeof(key));
 	mesh_wipe(key, sizeof(key));
