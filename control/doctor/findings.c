@@ -155,7 +155,7 @@ static void renewal(struct survey *sv, const struct doctor_node *d)
 	         "let all nodes run the same release, start daemons that are stopped, remove nodes that are gone, and "
 	         "open "
 	         "UDP port %u between all nodes",
-	         sv->port + 4);
+	         sv->port + DOCTOR_RENEWAL_PORT);
 	finding_add(sv->out, FINDING_WARNING, FOUND_ENCRYPT, d->hostname, mend,
 	            "the keys for encryption are old, and new ones wait for a node");
 }

@@ -10,6 +10,7 @@
 #include "control/model/objects/node.h"
 
 #define DOCTOR_WIREGUARD_PORT 1 /* added to the tunnel's port */
+#define DOCTOR_RENEWAL_PORT 4   /* added to the tunnel's port: that of WireGuard while keys are renewed */
 #define DOCTOR_NAT_PORT 3       /* added to the tunnel's port: that of nodes behind NAT (dataplane/parts/nat/) */
 
 /* The two results of a way that decisions read. They are values of the API, and never change. */

@@ -308,6 +308,8 @@ static void put_cause(struct buf *text, struct buf *mend, const struct store *s,
 		buf_printf(text, ": no packet to UDP port %u gets there and back", port_of(s, f));
 		buf_printf(mend, "let %u/udp pass between %s, both ways", port_of(s, f),
 		           is_one_way(f) ? "the two" : "it and those nodes");
+		if (f->state != DP_PAIR_STILL_ENCRYPTED)
+			buf_printf(mend, ", and %u/udp for new keys", tunnel_port(s) + DOCTOR_RENEWAL_PORT);
 		if (crosses_nat(f))
 			buf_printf(mend, "; through NAT, routers see it as %u/udp", tunnel_port(s) + DOCTOR_NAT_PORT);
 	}

@@ -188,8 +188,8 @@ static int fail_silent(const struct md_cluster *c, const struct md_node *n, cons
 	return mesh_fail(
 		err, MESH_E_FORBIDDEN,
 		"the traffic between %.64s and %.64s must be encrypted, and no encrypted packet comes through: "
-		"open %s" WAY_OUT,
-		md_node_name(n), md_node_name(peer), ports);
+		"open %s, and %u/udp for new keys" WAY_OUT,
+		md_node_name(n), md_node_name(peer), ports, c->data_path_port + 4);
 }
 
 /* Two nodes behind NAT first look for a path, and may need a relay. */

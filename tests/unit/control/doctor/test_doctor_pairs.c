@@ -74,7 +74,8 @@ static void a_pair_has_one_finding(void **)
 	both_report(1, 2, DP_PAIR_CHANGING);
 	finds("", "");
 	both_report(3, 2, DP_PAIR_IN_CLEAR);
-	finds("error n2 n3\n", "let 4790/udp pass between the two, both ways; or give up the encryption");
+	finds("error n2 n3\n",
+	      "let 4790/udp pass between the two, both ways, and 4793/udp for new keys; or give up the encryption");
 
 	cluster->data_path_port = 5000;
 	reports(2, 3, DP_PAIR_IN_CLEAR);
