@@ -23,7 +23,7 @@ void pair_learn(struct pair *p, struct pair_facts facts, int64_t now)
 
 static bool is_yielding(const struct pair *p)
 {
-	return p->facts.yields && p->facts.needed && p->step == PAIR_READY;
+	return p->facts.yields && p->facts.needed && !p->heard_at;
 }
 
 int64_t pair_probe_due(const struct pair *p)

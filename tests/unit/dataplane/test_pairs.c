@@ -71,7 +71,7 @@ static void one_node_leaves_the_handshake_to_the_other(void **)
 
 	facts.yields = true;
 	assert_int_equal(first_probe(PAIR_CLEAR, facts), PAIR_YIELD_NS);
-	assert_int_equal(first_probe(PAIR_ENCRYPTED, facts), 0);
+	assert_int_equal(first_probe(PAIR_ENCRYPTED, facts), PAIR_YIELD_NS);
 
 	facts.needed = false;
 	assert_int_equal(first_probe(PAIR_READY, facts), 0);
