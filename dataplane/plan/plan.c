@@ -45,7 +45,7 @@ static void want_addrs(const struct plan_in *in, struct plan_table *out)
 	}
 	MAP_FOREACH(&in->desired->nodes, e) {
 		const struct dp_node *n = e->value;
-		if (plan_is_cut_off(in->pairs, in->encrypts, &n->id))
+		if (plan_is_cut_off(in->desired, in->pairs, in->encrypts, n))
 			continue;
 		struct item *it = item_new(ITEM_NODE);
 		it->step = plan_pair_step(in->pairs, &n->id);

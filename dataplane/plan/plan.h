@@ -139,10 +139,17 @@ static inline enum pair_step plan_pair_step(const struct map *pairs, const node_
 	const enum pair_step *step = pairs ? map_get(pairs, other->s) : NULL;
 	return step ? *step : PAIR_CLEAR;
 }
-/* A node that can encrypt no longer, as after a change of its driver, leaves out the nodes that need it. */
-static inline bool plan_is_cut_off(const struct map *pairs, bool encrypts, const node_id *other)
+/*
+ * Must this node leave the other one out? It must if it can encrypt no longer and their pair needs that. A node that is
+ * joining cannot tell what its pairs need until the cluster's state has the node itself.
+ */
+static inline bool plan_is_cut_off(const struct desired *d, const struct map *pairs, bool encrypts,
+                                   const struct dp_node *other)
 {
-	return !encrypts && plan_pair_step(pairs, other) >= PAIR_SENDING;
+	bool may_need = other->encrypt == DP_ENCRYPT_AUTO || other->encrypt == DP_ENCRYPT_ALWAYS;
+	if (may_need && !map_has(&d->nodes, d->self.s))
+		return true;
+	return !encrypts && plan_pair_step(pairs, &other->id) >= PAIR_SENDING;
 }
 struct plan {
 	struct plan_table want;

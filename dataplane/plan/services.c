@@ -50,10 +50,10 @@ bool plan_place_of(const struct plan_in *in, const struct dp_endpoint *e, struct
 		return false;
 	if (out->local)
 		return !map_has(in->down, e->task.s);
-	if (plan_is_cut_off(in->pairs, in->encrypts, &e->node))
+	if (!node || plan_is_cut_off(in->desired, in->pairs, in->encrypts, node))
 		return false;
 	/* No tunnel leads to a node that has only the other protocol. The cluster refuses such nodes. */
-	return node && underlay_parse(node->addr, &out->node, NULL) == 0 &&
+	return underlay_parse(node->addr, &out->node, NULL) == 0 &&
 	       underlay_is_name(&out->node) == underlay_is_name(&in->self);
 }
 

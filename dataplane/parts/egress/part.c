@@ -121,7 +121,7 @@ static struct ip_addr tunnel_end(const struct node *node, const struct dp_node *
 {
 	struct ip_addr ip;
 	bool other = n && n->addr && !ID_EQ(n->id, node->desired.self) && !ip_addr_parse(n->addr, &ip, NULL);
-	if (!other || plan_is_cut_off(&node->pairs, node->encrypts, &n->id))
+	if (!other || plan_is_cut_off(&node->desired, &node->pairs, node->encrypts, n))
 		return (struct ip_addr){ 0 };
 	return ip_addr_is_v4(&ip) != node_is_underlay6(node) ? ip : (struct ip_addr){ 0 };
 }

@@ -108,7 +108,7 @@ static inline struct dp_delta *base_state(void)
 
 struct world {
 	struct desired desired;
-	struct map down, silent;
+	struct map down, silent, pairs;
 	struct plan_table have;
 	struct map problems;
 	bool scoped; /* passes look only at changes */
@@ -140,6 +140,7 @@ static inline void want_of(struct world *w, struct plan *plan)
 		              .n_host_ports = w->n_host_ports,
 		              .down = &w->down,
 		              .silent = &w->silent,
+		              .pairs = &w->pairs,
 		              .local = { .subnet = ip_of("172.18.0.0"), .gateway = ip_of("172.18.0.1"), .prefix = 16 },
 		              .taken = taken,
 		              .arg = w,
@@ -185,6 +186,7 @@ static inline void world_fini(struct world *w)
 	desired_fini(&w->desired);
 	map_fini(&w->down);
 	map_fini(&w->silent);
+	map_fini_with(&w->pairs, free);
 	plan_table_fini(&w->have);
 	MAP_FOREACH(&w->problems, e)
 		free(e->value);

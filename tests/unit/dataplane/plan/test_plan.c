@@ -286,6 +286,40 @@ static void test_a_node_that_cannot_encrypt(void **)
 	world_fini(&w);
 }
 
+static bool has_n2(const struct world *w)
+{
+	const struct item like = { .kind = ITEM_NODE, .addr = ip_of("192.0.2.2") };
+	bool has_node = plan_table_get(&w->have, &like);
+
+	assert_int_equal(service_item(w)->backends.len, 1 + has_node);
+	return has_node;
+}
+
+static void test_a_pair_that_may_need_encryption_is_left_out(void **)
+{
+	struct world w = { 0 };
+	struct dp_delta *d = base_state();
+	d->changes.v[1].node->encrypt = DP_ENCRYPT_AUTO;
+	node(d, "n1", NULL);
+	desired_apply(&w.desired, d);
+	pass(&w);
+	assert_false(has_n2(&w));
+
+	d = delta(2, false);
+	node(d, "n1", "192.0.2.1");
+	desired_apply(&w.desired, d);
+	pass(&w);
+	assert_true(has_n2(&w));
+
+	*MAP_ENSURE(&w.pairs, "n2", enum pair_step) = PAIR_ENCRYPTED;
+	pass(&w);
+	assert_false(has_n2(&w));
+	w.encrypts = true;
+	pass(&w);
+	assert_true(has_n2(&w));
+	world_fini(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -302,6 +336,7 @@ int main(void)
 		cmocka_unit_test(test_bad_objects_are_said_and_left_out),
 		cmocka_unit_test(test_snapshot_round_trip),
 		cmocka_unit_test(test_a_node_that_cannot_encrypt),
+		cmocka_unit_test(test_a_pair_that_may_need_encryption_is_left_out),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
