@@ -261,7 +261,7 @@ static void on_store(void *arg, const struct store_event *ev)
 	if (ev->object != STORE_NODE)
 		return;
 	mgr->members_at = 0;
-	if (was && is && was->joining && !is->joining)
+	if (was && is && joins_waits(&mgr->joins, was) && !is->joining)
 		manager_welcome(mgr, is->meta.id);
 	if (!was || !is ||
 	    !sch_equal(&md_manager_status_schema, was->manager ? was->manager : &none,
