@@ -52,9 +52,13 @@ static struct other *other_of(struct pairs_part *self, const node_id *id)
 	o = MAP_ENSURE(&self->others, id->s, struct other);
 	o->id = *id;
 	o->pair.step = plan_pair_step(&self->node->pairs, id);
-	arc4random_buf(o->tokens, sizeof(o->tokens));
-	for (size_t i = 0; i < ARRAY_SIZE(o->tokens); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(o->tokens); i++) {
+		struct mesh_rng
+			rng; /* Each token has its own seed, because the one in clear must not reveal the other. */
+		mesh_rng_seed_random(&rng);
+		o->tokens[i] = mesh_rng_next(&rng);
 		map_put(&self->by_token, token_text(o->tokens[i], text), o);
+	}
 	return o;
 }
 

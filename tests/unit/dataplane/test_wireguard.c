@@ -86,7 +86,7 @@ static void put_service(struct dp_delta *d, bool encrypted)
 
 static void look(const struct desired *s, struct wg_peers *out)
 {
-	if (node_needs_encryption(s))
+	if (node_has_encrypted_network(s))
 		wireguard_want(s, 0, 4790, out);
 }
 
