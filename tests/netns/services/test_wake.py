@@ -68,7 +68,7 @@ def fifty_small_applications(lab):
     deploy: {{{{replicas: 0, labels: {{{{mesh.autoscale: 0-1, mesh.autoscale.idle: 2s}}}}, placement: {{{{constraints: [node.hostname==n3]}}}}}}}}"""
     lab.meshctl(1, "stack", "deploy", "-c", "-", "all", stdin="services:" + "".join(service.format(i, 9000 + i) for i in range(50)))
     wait_for(lambda: lab.get(1, "/services/all_a49")["Endpoint"].get("Ports"), 20, "the last port")
-    lab.wait_in_force()
+    wait_for(lambda: lab.get(1, "/_mesh/delivery")["Delivered"], 20, "the nodes to open the ports")
     with limited_memory(lab, 3, memory << 20):
         for first in (0, 25):
             r = lab.client("curl", "-sS", "-f", "-m", "60", "-Z", "--parallel-max", "3", "-o", "/dev/null", "-w", "%{http_code}\n",
