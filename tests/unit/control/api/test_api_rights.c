@@ -172,7 +172,7 @@ static void only_these_routes_are_open(void **)
 		" /_ping /version /info /system/df /events /plugins /plugins/x /metrics /_mesh/node /_mesh/stats "
 		"/_mesh/pools /_mesh/pools/x /_mesh/follows /_mesh/follows/x /_mesh/stacks/x /_mesh/stacks/x/status "
 		"/_mesh/trace /_mesh/bans /_mesh/doctor /_mesh/why /_mesh/policy /_mesh/policy/test /_mesh/policy/seen "
-		"/_mesh/why/anonymous-volumes /_mesh/notify /_mesh/refusals /_mesh/delivery "
+		"/_mesh/why/anonymous-volumes /_mesh/notify /_mesh/refusals /_mesh/delivery /_mesh/encryption "
 		"/_mesh/tasks /_mesh/images /_mesh/moves /_mesh/moves/x /_mesh/nodes/x /_mesh/nodes/x/drain "
 		"/_mesh/volumes /_mesh/node/frozen /_mesh/backup /_mesh/backup/restore "
 		"/_mesh/addresses /_mesh/addresses/x /_mesh/routes /_mesh/certificates /_mesh/certificates/root "
