@@ -97,8 +97,15 @@ static void on_more(uv_idle_t *)
 		send_message(WIRE_HEARTBEAT, NULL);
 }
 
-static void on_welcome(void)
+/* As a daemon does, this waits for the welcome that completes its join. */
+static void on_welcome(const uint8_t *p, size_t n)
 {
+	struct wire_welcome w = { 0 };
+	bool waits = !sch_decode(&wire_welcome_schema, &w, p, n) && w.joining;
+	sch_clear(&wire_welcome_schema, &w);
+	if (waits)
+		return;
+
 	printf("welcomed\n");
 	if (!strcmp(what, "status"))
 		send_status();
@@ -162,7 +169,7 @@ static void on_frame(void *, struct net_conn *, uint16_t type, uint32_t, const u
 	if (type != NET_SESSION || !n)
 		return;
 	if (p[0] == WIRE_WELCOME) {
-		on_welcome();
+		on_welcome(p + 1, n - 1);
 	} else if (p[0] == WIRE_RAN && !sch_decode(&wire_ran_schema, &m.ran, p + 1, n - 1)) {
 		printf("ran %lld %s\n", (long long)m.ran.code, m.ran.text ? m.ran.text : "");
 		exit(0);
