@@ -271,7 +271,11 @@ struct dp_host_publish { /* mode=host: this node's port straight to this task */
  */
 #define DP_DNS_PORT 10
 
+/* The gateway of the VPN and its peers are attached like tasks, all in one network namespace. */
+enum dp_attach_kind { DP_ATTACH_TASK, DP_ATTACH_GATEWAY, DP_ATTACH_PEER };
+
 struct dp_attach {
+	enum dp_attach_kind kind;
 	task_id task;
 	service_id service;                  /* empty for standalone containers */
 	pid_t pid;                           /* any process in the task's network namespace: its shim */
@@ -407,6 +411,10 @@ struct dp_given_address {
 struct dp_given_addresses VEC(struct dp_given_address);
 void dp_given_addresses(struct dp *d, const service_id *service, const char *name, uint16_t port,
                         struct dp_given_addresses *out);
+
+/* Copies what the VPN's gateway on this node has seen, a second ago at most (state/gateway.h). Any thread. */
+struct dp_gateway_status;
+void dp_gateway_get(struct dp *d, struct dp_gateway_status *out);
 
 /* Statistics. Thread-safe; waits half a second at most, then gives the last figures. out must be cleared. */
 void dp_stats_get(struct dp *d, struct dp_stats *out);

@@ -16,6 +16,7 @@
 #include "dataplane/state/hset.h"
 #include "base/core/map.h"
 #include "dataplane/state/bans.h"
+#include "dataplane/state/gateway.h"
 
 struct desired_entry {
 	size_t n;
@@ -33,6 +34,7 @@ struct desired {
 	struct map addresses;  /* id -> struct dp_address */
 	struct map bandwidths; /* service id -> struct dp_bandwidth */
 	struct map members;    /* "id/network" -> struct dp_member */
+	struct map gateways;   /* id -> struct dp_gateway; one at most */
 	struct map left;       /* keys of services that stay only for the policy of their last tasks here */
 	struct bans bans;
 	struct map by_network; /* network id -> struct desired_net, which owns its endpoints */
@@ -41,6 +43,7 @@ struct desired {
 	bool all_dirty;        /* a node or network changed, on which any entry may depend; the caller clears it */
 	bool secret_dirty;     /* an encrypted service came or went, or a node has another key; the caller clears it */
 	bool addresses_dirty;  /* an address of the cluster changed; the caller clears it */
+	bool gateway_dirty;    /* the gateway or a network changed; the caller clears it */
 	struct map dirty_nets; /* ids of networks whose names may have changed; the caller clears it */
 };
 

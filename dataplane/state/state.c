@@ -6,11 +6,12 @@
 #include <netinet/in.h>
 
 #include "base/core/map.h"
+#include "dataplane/state/gateway.h"
 
 static const char *const state_text[] = { "starting", "serving", "draining" };
 const struct sch_enum dp_backend_state_names = { state_text, DP_BACKEND_STATE_MAX };
 static const char *const kind_text[] = { "node",   "network", "service",   "endpoint", "bans",
-	                                 "former", "address", "bandwidth", "member" };
+	                                 "former", "address", "bandwidth", "member",   "gateway" };
 static const struct sch_enum kind_names = { kind_text, DP_KIND_MAX };
 
 #define T dp_node
@@ -194,7 +195,8 @@ SCHEMA(SF_ENUM(1, "kind", kind, &kind_names, 0),
        SF_PTR(8, "former", former, dp_former, 0),
        SF_PTR(9, "address", address, dp_address, 0),
        SF_PTR(10, "bandwidth", bandwidth, dp_bandwidth, 0),
-       SF_PTR(11, "member", member, dp_member, 0));
+       SF_PTR(11, "member", member, dp_member, 0),
+       SF_PTR(12, "gateway", gateway, dp_gateway, 0));
 #undef T
 #define T dp_delta
 SCHEMA(SF(1, U64, "version", version, 0),

@@ -319,6 +319,7 @@ enum dp_kind : int {
 	DP_ADDRESS,
 	DP_BANDWIDTH,
 	DP_MEMBER,
+	DP_GATEWAY,
 	DP_KIND_MAX
 };
 
@@ -335,6 +336,7 @@ struct dp_change {
 	struct dp_address *address;
 	struct dp_bandwidth *bandwidth;
 	struct dp_member *member;
+	struct dp_gateway *gateway; /* gateway.h */
 };
 
 struct dp_delta {

@@ -34,12 +34,12 @@ $(WITHOUT): $(B)/without-%/meshd: control/features/table.c $(B)/meshd
 	$(Q)ln -sf ../mesh-shim $(@D)/mesh-shim
 
 # Daemons of other levels (control/manager/store/level.c): one that is refused as too old, one of the last release's level, and one of the next.
-$(patsubst %,$(B)/before/level-%.o,22 23 25): $(B)/before/level-%.o: control/manager/store/level.c
+$(patsubst %,$(B)/before/level-%.o,22 23 26): $(B)/before/level-%.o: control/manager/store/level.c
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(ALL_CFLAGS) -DSTORE_LEVEL=$* -c -o $@ $<
 $(B)/before/meshd: $(B)/before/level-22.o
 $(B)/last/meshd: $(B)/before/level-23.o
-$(B)/after/meshd: $(B)/before/level-25.o
+$(B)/after/meshd: $(B)/before/level-26.o
 $(B)/before/meshd $(B)/last/meshd $(B)/after/meshd: $(call obj,control/meshd/main.c) $(LIBS) | $(B)/mesh-shim
 	@echo "  LINK  $@"; mkdir -p $(@D)
 	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)

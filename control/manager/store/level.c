@@ -4,7 +4,7 @@
 #include "control/model/objects/cluster.h"
 
 #ifndef STORE_LEVEL /* tests build a program of another level */
-#define STORE_LEVEL 24
+#define STORE_LEVEL 25
 #endif
 
 const unsigned store_level_known = STORE_LEVEL;

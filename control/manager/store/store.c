@@ -5,6 +5,7 @@
 
 #include "base/core/mem.h"
 #include "control/model/network/address.h"
+#include "control/model/network/vpn.h"
 #include "control/model/objects/notices.h"
 #include "control/model/stacks/follow.h"
 #include "control/model/labels/labels.h"
@@ -27,16 +28,28 @@ static const struct {
 	const char *name;
 	const struct schema *schema;
 } kinds[STORE_KIND_MAX] = {
-	[STORE_CLUSTER] = { "cluster", &md_cluster_schema },        [STORE_NODE] = { "node", &md_node_schema },
-	[STORE_SERVICE] = { "service", &md_service_schema },        [STORE_TASK] = { "task", &md_task_schema },
-	[STORE_NETWORK] = { "network", &md_network_schema },        [STORE_SECRET] = { "secret", &md_secret_schema },
-	[STORE_CONFIG] = { "config", &md_config_schema },           [STORE_BANS] = { "ban_list", &md_bans_schema },
-	[STORE_VOLUME] = { "volume", &md_volume_schema },           [STORE_MOVE] = { "move", &md_move_schema },
-	[STORE_FORMER] = { "former_addresses", &md_former_schema }, [STORE_ADDRESS] = { "address", &md_address_schema },
-	[STORE_FOLLOW] = { "follow", &md_follow_schema },           [STORE_RELEASE] = { "release", &md_release_schema },
-	[STORE_PLAN] = { "release_plan", &md_release_plan_schema }, [STORE_POOL] = { "pool", &md_pool_schema },
-	[STORE_BACKUP] = { "backup", &md_backup_schema },           [STORE_MEMBER] = { "member", &md_member_schema },
-	[STORE_NOTICES] = { "notices", &md_notices_schema },        [STORE_RESTORE] = { "restore", &md_restore_schema },
+	[STORE_CLUSTER] = { "cluster", &md_cluster_schema },
+	[STORE_NODE] = { "node", &md_node_schema },
+	[STORE_SERVICE] = { "service", &md_service_schema },
+	[STORE_TASK] = { "task", &md_task_schema },
+	[STORE_NETWORK] = { "network", &md_network_schema },
+	[STORE_SECRET] = { "secret", &md_secret_schema },
+	[STORE_CONFIG] = { "config", &md_config_schema },
+	[STORE_BANS] = { "ban_list", &md_bans_schema },
+	[STORE_VOLUME] = { "volume", &md_volume_schema },
+	[STORE_MOVE] = { "move", &md_move_schema },
+	[STORE_FORMER] = { "former_addresses", &md_former_schema },
+	[STORE_ADDRESS] = { "address", &md_address_schema },
+	[STORE_FOLLOW] = { "follow", &md_follow_schema },
+	[STORE_RELEASE] = { "release", &md_release_schema },
+	[STORE_PLAN] = { "release_plan", &md_release_plan_schema },
+	[STORE_POOL] = { "pool", &md_pool_schema },
+	[STORE_BACKUP] = { "backup", &md_backup_schema },
+	[STORE_MEMBER] = { "member", &md_member_schema },
+	[STORE_NOTICES] = { "notices", &md_notices_schema },
+	[STORE_RESTORE] = { "restore", &md_restore_schema },
+	[STORE_VPN] = { "vpn", &md_vpn_schema },
+	[STORE_PEER] = { "peer", &md_peer_schema },
 };
 
 const char *store_kind_name(enum store_kind k)
@@ -202,6 +215,8 @@ const char *store_name_of(enum store_kind k, const void *obj)
 		return ((const struct md_pool *)obj)->spec.name;
 	case STORE_ADDRESS:
 		return ((const struct md_address *)obj)->addr;
+	case STORE_PEER:
+		return ((const struct md_peer *)obj)->name;
 	default:
 		return NULL;
 	}

@@ -36,6 +36,8 @@ enum store_kind {
 	STORE_MEMBER,
 	STORE_NOTICES,
 	STORE_RESTORE,
+	STORE_VPN,
+	STORE_PEER,
 	STORE_KIND_MAX
 };
 /* "cluster", "node", ...; and the schema of each kind. */
@@ -55,8 +57,9 @@ void store_free(struct store *s);
 extern const unsigned store_level_known; /* of this program */
 /* This is the level of 0.5.0, the oldest version that works together with this one. */
 constexpr unsigned STORE_LEVEL_OLDEST = 23;
-/* The leader stores what this level adds only when store_level() has reached it. */
+/* The leader stores what one of these levels adds only when store_level() has reached it. */
 constexpr unsigned STORE_LEVEL_DATA = 24;
+constexpr unsigned STORE_LEVEL_PRIVATE = 25;
 /* Is a node of this level refused? */
 bool store_level_too_old(unsigned level);
 /* What all managers of the cluster understand. It never falls. A program that knows less cannot read the store. */

@@ -80,7 +80,8 @@ SCHEMA(SF(1, STR, "Hostname", hostname, 0),
        SF(70, STRS, "ReplacedLibraries", replaced, 0),
        SF(71, TIME, "replaced_at", replaced_at, SCH_INTERNAL),
        SF(72, BOOL, "no_unit", no_unit, SCH_INTERNAL),
- SF_OBJ(73, "pairs", pairs, dp_pairs, SCH_INTERNAL));
+       SF_OBJ(73, "pairs", pairs, dp_pairs, SCH_INTERNAL),
+       SF(74, MAP, "peer_endpoints", peer_endpoints, SCH_INTERNAL));
 #undef T
 
 #define T md_node_spec

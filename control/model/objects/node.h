@@ -75,10 +75,11 @@ struct md_node_description {
 	char *bulk_tcp;                                   /* internal: how it goes to the other nodes, and why */
 	char *boot; /* internal: a word that changes with each boot of the machine */
 	bool reboot_required;
-	bool no_unit;             /* Its meshd is no unit of systemd. */
-	struct str_list replaced; /* Its programs still use these replaced libraries: "libssl.so.3 in haproxy". */
-	int64_t replaced_at;      /* The first of them was replaced at this time. */
-	struct dp_pairs pairs;    /* internal: how far it is with the encryption to the other nodes */
+	bool no_unit;                  /* Its meshd is no unit of systemd. */
+	struct str_list replaced;      /* Its programs still use these replaced libraries: "libssl.so.3 in haproxy". */
+	int64_t replaced_at;           /* The first of them was replaced at this time. */
+	struct dp_pairs pairs;         /* internal: how far it is with the encryption to the other nodes */
+	struct str_map peer_endpoints; /* internal: as md_vpn.endpoints, from the gateway's node */
 };
 struct md_node_spec {
 	char *name;
