@@ -36,10 +36,10 @@ $(B)/meshd: $(call obj,control/meshd/main.c) $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)
 	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $< -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
 
-# Static nettle and PCRE: one command needs each, and loading a library would add a seventh to every start.
+# Static nettle (with hogweed and GMP) and PCRE: few commands need them, and loading a library would add a seventh to every start.
 $(B)/meshctl: $(call obj,$(CLI_SRC)) $(B)/libbase.a
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $(filter %.o,$^) $(B)/libbase.a -l:libnettle.a -l:libpcre2-8.a $(call libs_of,$(PKGS_CLI)) -lm
+	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $(filter %.o,$^) $(B)/libbase.a -l:libhogweed.a -l:libgmp.a -l:libnettle.a -l:libpcre2-8.a $(call libs_of,$(PKGS_CLI)) -lm
 
 # Static: twenty of them must weigh nothing, and they outlive the libraries of their time.
 # A static program cannot have the sanitizers, so a build with SAN takes the sources instead of its objects.

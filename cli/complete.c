@@ -33,6 +33,7 @@ static const struct {
 	{ "image", "/images/json", NULL },
 	{ "user", "/_mesh/users", "Name" },
 	{ "address", "/_mesh/addresses", "Address" },
+	{ "peer", "/_mesh/vpn/peers", "Name" },
 };
 
 static void offer_list(const json_t *list, const char *prefix)

@@ -38,6 +38,7 @@ static const struct command *const roots[] = {
 	&cmd_policy,
 	&cmd_port_forward,
 	&cmd_route,
+	&cmd_vpn,
 	&cmd_drops,
 	&cmd_events,
 	&cmd_info,

@@ -124,7 +124,7 @@ OWNER = {
     r"bpf/(libbpf|bpf|btf)\.h": r"dataplane/drivers/ebpf/",
     r"wolfssl/.*": r"control/net/|control/features/door/x509/|control/agent/logs/connection\.c|cli/core/tls\.c",
     r"gnutls/.*": r"control/net/aes_gcm\.c",
-    r"nettle/.*": r"base/(core/sha256|net/websocket|text/base64)\.c|control/net/ecdsa\.c|dataplane/parts/wireguard/uapi\.c|control/(features/\w+/)?helpers/",
+    r"nettle/.*": r"base/(core/sha256|net/websocket|net/wireguard_key|text/base64)\.c|control/net/ecdsa\.c|dataplane/parts/wireguard/uapi\.c|control/(features/\w+/)?helpers/",
     r"z(lib|std)\.h": r"control/(image|helpers|features/volumes/helpers|distribution)/|control/agent/logs/message\.c",
     r"seccomp\.h": r"base/os/confine\.c",
     r"pcre2\.h": r"base/spec/routes/budget\.c",

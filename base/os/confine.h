@@ -13,7 +13,8 @@
 /* Debian and systemd give none of these numbers to an account, and containers with 65536 users have them. */
 enum confine_user {
 	CONFINE_ROOT,
-	CONFINE_WIREGUARD = 65518,
+	CONFINE_VPN = 65517,
+	CONFINE_WIREGUARD,
 	CONFINE_DNS_OPENER,
 	CONFINE_DNS,
 	CONFINE_TLS,

@@ -13,6 +13,7 @@
 	X(volumes)                                                                                                     \
 	X(autoscale)                                                                                                   \
 	X(addresses)                                                                                                   \
+	X(vpn)                                                                                                         \
 	X(bandwidth)                                                                                                   \
 	X(near)                                                                                                        \
 	X(balance)                                                                                                     \

@@ -22,6 +22,7 @@
 #include "control/helpers/shared/jail.h"
 #include "control/helpers/shim/shim.h"
 #include "control/helpers/socket/keep.h"
+#include "control/helpers/wireguard/keeper.h"
 #include "control/helpers/wireguard/launcher.h"
 #include "dataplane/parts/dns/resolver/main.h"
 #include "dataplane/state/proxy_fds.h"
@@ -62,6 +63,8 @@ int main(int argc, char **argv)
 		return dns_opener_main();
 	if (!strcmp(base, WG_GO_PROGRAM))
 		return wireguard_launcher_main();
+	if (!strcmp(base, KEEPER_PROGRAM))
+		return keeper_main();
 	if (argc == 2 && !strcmp(base, PROXY_PROGRAM))
 		return proxy_main(argv[1]);
 	if (!strcmp(base, METRICS_PROGRAM))

@@ -8,7 +8,6 @@
 #include <netinet/in.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <sys/random.h>
 
 #include "base/core/mem.h"
 #include "base/net/underlay.h"
@@ -16,7 +15,8 @@
 
 static_assert(WG_KEY == WG_KEY_LEN, "as the kernel's");
 
-typedef char request[NFNL_REQUEST_MAX] __attribute__((aligned(NLMSG_ALIGNTO)));
+#define ALLOWED_BYTES 40 /* of the attributes of an IPv6 address */
+typedef char request[NFNL_REQUEST_MAX + WG_ALLOWED_MAX * ALLOWED_BYTES] __attribute__((aligned(NLMSG_ALIGNTO)));
 
 int wg_open(struct nfnl **out, struct mesh_err *err)
 {
@@ -52,12 +52,16 @@ static void decode_endpoint(const struct nlattr *a, struct wg_peer *p, struct wg
 {
 	struct sockaddr_in four;
 	struct sockaddr_in6 six;
-	if (nfnl_value(a, &four, sizeof(four)))
+	if (nfnl_value(a, &four, sizeof(four))) {
 		p->port = ntohs(four.sin_port);
+		p->heard_at = (struct ip_addr){ .b = { [10] = 0xff, [11] = 0xff } };
+		memcpy(p->heard_at.b + 12, &four.sin_addr, 4);
+	}
 	if (!nfnl_value(a, &six, sizeof(six)))
 		return;
 	p->port = ntohs(six.sin6_port);
 	memcpy(out->endpoint6.b, &six.sin6_addr, sizeof(out->endpoint6.b));
+	p->heard_at = out->endpoint6;
 }
 
 /* If a peer's address does not fit into a message, the next message has its key again, and the address. */
@@ -72,6 +76,8 @@ static void decode_peer(const struct nlattr *a, struct wg_device *out)
 	struct wg_peer *p = wg_device_add_peer(out, key);
 	if (nfnl_value(nfnl_in(a, WGPEER_A_LAST_HANDSHAKE_TIME), agreed, sizeof(agreed)))
 		p->agreed = agreed[0] * NS_PER_SEC + agreed[1];
+	(void)nfnl_value(nfnl_in(a, WGPEER_A_RX_BYTES), &p->received, sizeof(p->received)); /* only in the first */
+	(void)nfnl_value(nfnl_in(a, WGPEER_A_TX_BYTES), &p->sent, sizeof(p->sent));         /* only in the first */
 	decode_endpoint(nfnl_in(a, WGPEER_A_ENDPOINT), p, out);
 	if (nfnl_value(nfnl_in(ip, WGALLOWEDIP_A_IPADDR), allowed, sizeof(allowed)))
 		wg_device_allow(out, allowed);
@@ -119,17 +125,13 @@ static struct nlmsghdr *change(struct nfnl *l, void *buf, int ifindex)
 	return h;
 }
 
-int wg_set_key(struct nfnl *l, int ifindex, uint16_t port)
+int wg_set_key(struct nfnl *l, int ifindex, const uint8_t private_key[WG_KEY], uint16_t port)
 {
 	request buf;
-	uint8_t key[WG_KEY];
-	if (getrandom(key, sizeof(key), 0) != (ssize_t)sizeof(key))
-		return -errno;
 	struct nlmsghdr *h = change(l, buf, ifindex);
-	mnl_attr_put(h, WGDEVICE_A_PRIVATE_KEY, sizeof(key), key); /* any 32 bytes: the kernel sets the bits it needs */
+	mnl_attr_put(h, WGDEVICE_A_PRIVATE_KEY, WG_KEY, private_key);
 	mnl_attr_put_u16(h, WGDEVICE_A_LISTEN_PORT, port);
 	int rc = nfnl_talk(l, h, ignore, NULL);
-	explicit_bzero(key, sizeof(key));
 	explicit_bzero(buf, sizeof(buf));
 	return rc;
 }
@@ -146,6 +148,17 @@ static void put_endpoint(struct nlmsghdr *h, const struct wg_peer *p)
 		mnl_attr_put(h, WGPEER_A_ENDPOINT, sizeof(six), &six);
 }
 
+static void put_allowed(struct nlmsghdr *h, const struct ip_addr *ip)
+{
+	size_t size = ip_addr_is_v4(ip) ? 4 : 16;
+	struct nlattr *one = mnl_attr_nest_start(h, 0);
+
+	mnl_attr_put_u16(h, WGALLOWEDIP_A_FAMILY, size == 4 ? AF_INET : AF_INET6);
+	mnl_attr_put(h, WGALLOWEDIP_A_IPADDR, size, ip->b + 16 - size);
+	mnl_attr_put_u8(h, WGALLOWEDIP_A_CIDR_MASK, (uint8_t)(8 * size));
+	mnl_attr_nest_end(h, one);
+}
+
 static int change_peer(struct nfnl *l, int ifindex, const struct wg_peer *p, bool del)
 {
 	request buf;
@@ -154,13 +167,14 @@ static int change_peer(struct nfnl *l, int ifindex, const struct wg_peer *p, boo
 	struct nlattr *peers = mnl_attr_nest_start(h, WGDEVICE_A_PEERS), *peer = mnl_attr_nest_start(h, 0);
 	mnl_attr_put(h, WGPEER_A_PUBLIC_KEY, sizeof(p->key), p->key);
 	mnl_attr_put_u32(h, WGPEER_A_FLAGS, del ? WGPEER_F_REMOVE_ME : WGPEER_F_REPLACE_ALLOWEDIPS);
-	if (!del) {
+	if (!del && p->port)
 		put_endpoint(h, p);
-		struct nlattr *ips = mnl_attr_nest_start(h, WGPEER_A_ALLOWEDIPS), *ip = mnl_attr_nest_start(h, 0);
-		mnl_attr_put_u16(h, WGALLOWEDIP_A_FAMILY, AF_INET);
-		mnl_attr_put(h, WGALLOWEDIP_A_IPADDR, 4, name.b + 12);
-		mnl_attr_put_u8(h, WGALLOWEDIP_A_CIDR_MASK, 32);
-		mnl_attr_nest_end(h, ip);
+	if (!del) {
+		struct nlattr *ips = mnl_attr_nest_start(h, WGPEER_A_ALLOWEDIPS);
+		if (!p->allowed)
+			put_allowed(h, &name);
+		for (size_t i = 0; p->allowed && i < p->allowed->len && i < WG_ALLOWED_MAX; i++)
+			put_allowed(h, &p->allowed->data[i]);
 		mnl_attr_nest_end(h, ips);
 	}
 	mnl_attr_nest_end(h, peer);

@@ -1,24 +1,29 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   WireGuard devices: their key and their peers. Every peer is a node: it is reached at its underlay address, and
+ * Role:   WireGuard devices: their key and their peers. A peer that is a node is reached at its underlay address, and
  *         may send from that address alone, or from its name if that is IPv6 (base/net/underlay.h).
- * Keys:   the private key is made here, set, and forgotten. Only the kernel has it, and derives the public one.
  * Thread: one at a time. wg_read and wg_set_* block for a round trip to the kernel.
  */
 #pragma once
 
 #include "base/os/clock.h"
 #include "base/core/map.h"
+#include "base/net/wireguard_key.h"
 #include "dataplane/netlink/kern.h"
 
-#define WG_KEY 32
+#define WG_ALLOWED_MAX 32
 #define WG_SESSION_NS (180 * NS_PER_SEC) /* then a session key must not be used any more */
 
 struct wg_peer {
 	uint8_t key[WG_KEY]; /* its public key */
 	struct ip_addr addr; /* as read: the name alone, if the peer was last heard from another IPv6 address */
-	uint16_t port;
-	int64_t agreed; /* when the two last agreed on a session key, in ns since 1970; 0: never */
+	uint16_t port;       /* 0 sets no endpoint */
+	/* To set a peer that is no node: the addresses from which it may send, WG_ALLOWED_MAX at most. Borrowed. */
+	const struct ip_addrs *allowed;
+	/* As read: */
+	int64_t agreed;          /* when the two last agreed on a session key, in ns since 1970; 0: never */
+	struct ip_addr heard_at; /* the address of its endpoint */
+	uint64_t received, sent; /* bytes */
 };
 struct wg_peers VEC(struct wg_peer);
 struct wg_device {
@@ -34,10 +39,10 @@ struct nfnl;
 /* out must be zeroed; vec_fini its peers. */
 [[nodiscard]] int wg_read(struct nfnl *l, int ifindex, struct wg_device *out);
 /*
- * A new key, and the UDP port on which the device listens while it is up. Its peers have to agree on new sessions before
+ * Sets its key, and the UDP port on which the device listens while it is up. Its peers have to agree on new sessions before
  * it sends them anything; what they send with the old ones still comes in.
  */
-[[nodiscard]] int wg_set_key(struct nfnl *l, int ifindex, uint16_t port);
+[[nodiscard]] int wg_set_key(struct nfnl *l, int ifindex, const uint8_t private_key[WG_KEY], uint16_t port);
 /* What was another peer's address becomes this one's. */
 [[nodiscard]] int wg_set_peer(struct nfnl *l, int ifindex, const struct wg_peer *p);
 [[nodiscard]] int wg_del_peer(struct nfnl *l, int ifindex, const struct wg_peer *p);

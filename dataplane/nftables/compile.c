@@ -364,3 +364,18 @@ uint32_t compile_commits(void)
 {
 	return commits;
 }
+
+int compile_here(const char *text, struct mesh_err *err)
+{
+	struct compiler c = { 0 };
+	struct compiled out = { 0 };
+	struct nfnl *nl;
+	int rc = nfnl_open(&nl, err);
+	if (rc)
+		return rc;
+
+	rc = compile(&c, text, &out, err) ?: batch_commit(&out.batch, nl, NULL);
+	compiled_fini(&out);
+	nfnl_close(nl);
+	return rc;
+}

@@ -31,5 +31,7 @@ void compiled_fini(struct compiled *c);
 [[nodiscard]] int compile_run(struct compiler *c, struct nfnl *l, const char *text, struct mesh_err *err);
 /* The same for a text that declares all sets that it names. */
 [[nodiscard]] int compile_once(struct nfnl *l, const char *text, struct mesh_err *err);
+/* The same in the network namespace of the calling thread, which is not the machine's. compile_commits does not count it. */
+[[nodiscard]] int compile_here(const char *text, struct mesh_err *err);
 /* How many texts this process has committed. Each that changed something has raised the ruleset's generation by one. */
 uint32_t compile_commits(void);

@@ -39,6 +39,8 @@ bool scan_at(const struct parser *p, const char *word);
 /* A word without its quotes, or without the "@" of a set. */
 struct word scan_name(struct parser *p);
 uint32_t scan_number(struct parser *p);
+/* "500ms", "60s", "3m", "3h" */
+uint64_t scan_duration_ms(struct parser *p);
 struct value scan_value(struct parser *p, struct value_type t);
 /* Keeps an error: the text needs what in place of the next word. */
 void scan_fail(struct parser *p, const char *what);

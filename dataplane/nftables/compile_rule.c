@@ -566,18 +566,6 @@ static void reject(struct rule *r)
 	nftnl_expr_set_u8(e, NFTNL_EXPR_REJECT_CODE, code);
 }
 
-/* "60s", "3m", "3h" */
-static uint64_t scan_duration_ms(struct parser *p)
-{
-	char *unit;
-	struct word w = scan_word(p);
-	uint64_t n = strtoull(w.s, &unit, 10);
-	uint64_t s = streq(unit, "s") ? 1 : streq(unit, "m") ? 60 : streq(unit, "h") ? 3600 : 0;
-	if (!isdigit((unsigned char)w.s[0]) || !s || n > UINT32_MAX)
-		scan_fail(p, "a duration");
-	return n * s * 1000;
-}
-
 /* "@MAP { KEY [timeout DURATION] [: DATA] }" */
 static void change_map(struct rule *r, uint32_t op)
 {

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Splits the text of a transaction into words. */
 
+#include <ctype.h>
+
 #include "dataplane/nftables/compile_int.h"
 
 void scan_fail(struct parser *p, const char *what)
@@ -136,4 +138,26 @@ void *compile_allocated(void *object)
 	if (!object)
 		abort();
 	return object;
+}
+
+static uint64_t unit_ms(const char *unit)
+{
+	if (streq(unit, "ms"))
+		return 1;
+	if (streq(unit, "s"))
+		return 1000;
+	if (streq(unit, "m"))
+		return 60'000;
+	return streq(unit, "h") ? 3'600'000 : 0;
+}
+
+uint64_t scan_duration_ms(struct parser *p)
+{
+	char *unit;
+	struct word w = scan_word(p);
+	uint64_t n = strtoull(w.s, &unit, 10);
+
+	if (!isdigit((unsigned char)w.s[0]) || !unit_ms(unit) || n > UINT32_MAX)
+		scan_fail(p, "a duration");
+	return n * unit_ms(unit);
 }

@@ -245,6 +245,7 @@ void compile_delete_set(struct parser *p)
 struct element {
 	uint8_t low[TUPLE_MAX], high[TUPLE_MAX], data[TUPLE_MAX];
 	struct verdict verdict;
+	uint64_t timeout_ms; /* 0: none */
 	bool has_data;
 	bool end; /* low is the first key after an interval */
 };
@@ -274,6 +275,8 @@ static bool scan_elements(struct parser *p, const struct set_type *t, bool with_
 	do {
 		struct element e = { .has_data = with_data };
 		range |= scan_values(p, &t->key, e.low, e.high);
+		if (scan_take(p, "timeout"))
+			e.timeout_ms = scan_duration_ms(p);
 		if (with_data)
 			scan_need(p, ":");
 		if (with_data && (t->verdicts ? !scan_verdict(p, &e.verdict) : scan_values(p, &t->data, e.data, NULL)))
@@ -339,6 +342,8 @@ static struct nftnl_set_elem *elem_new(const struct set_type *t, const struct el
 	nftnl_set_elem_set(e, NFTNL_SET_ELEM_KEY, from->low, (uint32_t)tuple_len(&t->key));
 	if (t->intervals && t->key.n > 1)
 		nftnl_set_elem_set(e, NFTNL_SET_ELEM_KEY_END, from->high, (uint32_t)tuple_len(&t->key));
+	if (from->timeout_ms)
+		nftnl_set_elem_set_u64(e, NFTNL_SET_ELEM_TIMEOUT, from->timeout_ms);
 	if (from->end)
 		nftnl_set_elem_set_u32(e, NFTNL_SET_ELEM_FLAGS, NFT_SET_ELEM_INTERVAL_END);
 	if (from->has_data && t->verdicts)

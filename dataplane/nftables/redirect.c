@@ -6,22 +6,6 @@
 #include "base/core/mem.h"
 #include "dataplane/nftables/compile.h"
 
-/* Unlike compile_once, it does not count as a commit to the machine's ruleset. */
-static int commit_here(struct buf *text, struct mesh_err *err)
-{
-	struct compiler c = { 0 };
-	struct compiled out = { 0 };
-	struct nfnl *nl;
-	int rc = nfnl_open(&nl, err);
-	if (rc)
-		return rc;
-
-	rc = compile(&c, buf_str(text), &out, err) ?: batch_commit(&out.batch, nl, NULL);
-	compiled_fini(&out);
-	nfnl_close(nl);
-	return rc;
-}
-
 int nft_redirect(const char *mark, const struct ip_addr *addr, uint16_t port, uint16_t to, struct mesh_err *err)
 {
 	static const char *const protocols[] = { "udp", "tcp" };
@@ -38,7 +22,7 @@ int nft_redirect(const char *mark, const struct ip_addr *addr, uint16_t port, ui
 	}
 	buf_puts(&text, "}\n}\n");
 
-	int rc = commit_here(&text, err);
+	int rc = compile_here(buf_str(&text), err);
 	return rc && rc != -EEXIST ? mesh_fail(err, rc, "nftables table netdev %.20s_dns", mark) : 0;
 }
 
@@ -60,6 +44,6 @@ int nft_divert(const struct nft_diversion *x, struct mesh_err *err)
 				x->table, x->ports[i].protocol, x->ports[i].target, ip_addr_format(addr, ip),
 				ip_addr_format(&x->to, to), x->to_port);
 
-	int rc = commit_here(&text, err);
+	int rc = compile_here(buf_str(&text), err);
 	return rc ? mesh_fail(err, rc, "nftables table ip6 %s (has the kernel the module nft_tproxy?)", x->table) : 0;
 }

@@ -11,6 +11,7 @@
 #include "dataplane/wire/wire.h"
 
 #define NETS_MAX 64
+#define PEER_RESOLVER "169.254.0.53" /* in the namespace of the VPN's gateway */
 
 struct dp_tnet {
 	network_id network; /* empty: local */
@@ -54,6 +55,7 @@ struct task_watch {
 };
 
 struct dp_task {
+	enum dp_attach_kind kind;
 	task_id id;
 	service_id service; /* as in dp_attach */
 	uint32_t number;    /* identifies it to the driver */
@@ -67,6 +69,8 @@ struct dp_task {
 	SCH_LIST(struct dp_host_publish) host_ports;
 	bool publishes, shared, member; /* as in dp_attach */
 	struct dp_egress egress;        /* as in dp_attach */
+
+	uint16_t dns_udp_port, dns_tcp_port; /* of a peer: the resolver's sockets for it, at PEER_RESOLVER */
 
 	struct task_watch watch;
 	bool maybe_stuck;  /* the part "stuck" has to look at its sockets */

@@ -13,7 +13,7 @@
 #define EARLY_PARTS(X) X(links) X(nat) X(underlay) X(subnets) X(forwarding) X(pairs) X(tunnel) X(dns)
 #define LATE_PARTS(X) X(wireguard) X(liveness) X(shortcut) X(uplinks) X(proxied) X(interfaces) X(macvlan) X(outside) \
 	X(segments) X(bandwidth) X(addresses) X(host) X(egress) X(sleep) X(grants) X(outcomes) X(firewall) X(fastpath) \
-	X(listeners) X(outliers) X(stuck) X(refusals) X(trace)
+	X(listeners) X(outliers) X(stuck) X(refusals) X(trace) X(gateway)
 /* clang-format on */
 #define PARTS(X) EARLY_PARTS(X) LATE_PARTS(X)
 

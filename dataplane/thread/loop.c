@@ -3,6 +3,7 @@
 #include <sys/epoll.h>
 
 #include "base/os/clock.h"
+#include "dataplane/parts/gateway/part.h"
 #include "dataplane/parts/host/part.h"
 #include "dataplane/parts/listeners/part.h"
 #include "dataplane/parts/outcomes/part.h"
@@ -28,6 +29,7 @@ static void do_delta(struct dp *d, struct dp_delta *delta)
 	}
 	refusals_take(d->parts.refusals);
 	d->node.heard |= delta->version != 0;
+	gateway_take_key(d->parts.gateway, delta);
 	journal_apply(&d->journal, &d->node.desired, delta);
 	d->node.dirty = d->version_due = true;
 }
@@ -176,10 +178,12 @@ void loop_run(struct dp *d)
 	poll_all(d, &(struct turn){ .now = clock_mono_ns() }); /* the first pass needs the state of the firewall */
 	if (node->desired.whole) /* else what an earlier daemon left in the kernel stays */
 		pass_run(d);
+	gateway_follow(d); /* before tasks_attach_done(), which would delete their interfaces */
 	parts_keep(d);
 
 	while (run_queue(d)) {
 		tasks_retry_waiting(d, clock_mono_ns());
+		gateway_follow(d);
 		if (node->dirty)
 			pass_run(d);
 

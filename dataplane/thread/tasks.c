@@ -49,6 +49,7 @@ static int open_diag(int ns, struct mesh_err *err)
 static struct dp_task *task_new(struct node *node, const struct dp_attach *a)
 {
 	struct dp_task *t = XNEW(struct dp_task);
+	t->kind = a->kind;
 	t->id = a->task;
 	t->service = a->service;
 	t->pid = a->pid;
@@ -161,7 +162,7 @@ static int wire_up(struct dp *d, const struct dp_attach *a, struct dp_task *t, s
 	if (!rc) {
 		t->sd = open_diag(ns, err);
 		rc = t->sd < 0 ? t->sd : 0;
-		t->netns = rc ? 0 : sd_netns(t->sd);
+		t->netns = rc || a->kind == DP_ATTACH_PEER ? 0 : sd_netns(t->sd); /* No socket there is a peer's. */
 	}
 	if (!rc)
 		rc = interfaces_wire(&d->node, ns, t, err);
@@ -211,23 +212,33 @@ static int rewire(struct dp *d, const struct dp_attach *a, struct dp_task *t, st
 	return 0;
 }
 
-static void attach_now(struct dp *d, struct dp_attach *a)
+static int attach_again(struct dp *d, const struct dp_attach *a, struct dp_task *t, struct mesh_err *err)
+{
+	if (!same_nets(t, a) && d->version_due)
+		pass_run(d);
+	if (same_nets(t, a)) {
+		node_report_task(&d->node, DP_ATTACHED, &a->task, 0, "");
+		return 0;
+	}
+
+	int rc = rewire(d, a, t, err);
+	if (!rc)
+		vec_push(&d->attached, t->id); /* the next pass fills the tables for its new interfaces */
+	return rc;
+}
+
+bool tasks_is_attached(const struct node *node, const struct dp_attach *a)
+{
+	const struct dp_task *t = map_get(&node->tasks, a->task.s);
+	return t && t->pid == a->pid && same_nets(t, a);
+}
+
+int tasks_attach_now(struct dp *d, const struct dp_attach *a, struct mesh_err *err)
 {
 	struct node *node = &d->node;
-	struct mesh_err err = { 0 };
 	struct dp_task *t = map_get(&node->tasks, a->task.s);
-	if (t && t->pid == a->pid) {
-		if (!same_nets(t, a) && d->version_due)
-			pass_run(d);
-		bool same = same_nets(t, a);
-		int failed = same ? 0 : rewire(d, a, t, &err);
-		if (same || failed)
-			node_report_task(node, DP_ATTACHED, &a->task, failed,
-			                 failed ? mesh_err_text(&err, failed) : "");
-		else
-			vec_push(&d->attached, t->id); /* the next pass fills the tables for its new interfaces */
-		return;
-	}
+	if (t && t->pid == a->pid)
+		return attach_again(d, a, t, err);
 
 	if (t) /* another process with the same id: the old one has ended */
 		tasks_detach(d, &a->task, 1);
@@ -235,12 +246,11 @@ static void attach_now(struct dp *d, struct dp_attach *a)
 	if (d->version_due)
 		pass_run(d);
 	t = task_new(node, a);
-	int rc = wire_up(d, a, t, &err);
+	int rc = wire_up(d, a, t, err);
 	if (rc) {
 		dns_detach(d->parts.dns, &t->id);
 		task_free(t);
-		node_report_task(node, DP_ATTACHED, &a->task, rc, mesh_err_text(&err, rc));
-		return;
+		return rc;
 	}
 
 	map_put(&node->tasks, t->id.s, t);
@@ -256,6 +266,15 @@ static void attach_now(struct dp *d, struct dp_attach *a)
 	node->dirty = true;
 	if (d->attached.len >= ATTACH_BATCH)
 		pass_run(d);
+	return 0;
+}
+
+static void attach_now(struct dp *d, const struct dp_attach *a)
+{
+	struct mesh_err err = { 0 };
+	int rc = tasks_attach_now(d, a, &err);
+	if (rc)
+		node_report_task(&d->node, DP_ATTACHED, &a->task, rc, mesh_err_text(&err, rc));
 }
 
 void tasks_attach(struct dp *d, struct dp_attach *a, int64_t now)

@@ -118,9 +118,15 @@ void pass_run(struct dp *d);
 /* tasks.c */
 bool tasks_networks_known(const struct node *node, const struct dp_attach *a);
 void tasks_attach(struct dp *d, struct dp_attach *a, int64_t now); /* takes a */
+/* Its networks must be known. Only a success is reported. */
+[[nodiscard]] int tasks_attach_now(struct dp *d, const struct dp_attach *a, struct mesh_err *err);
+bool tasks_is_attached(const struct node *node, const struct dp_attach *a);
 void tasks_retry_waiting(struct dp *d, int64_t now);
 void tasks_detach(struct dp *d, const task_id *tasks, size_t n);
 void tasks_attach_done(struct dp *d);
+
+/* gateway.c. Attaches and detaches the VPN's gateway and its peers, if they have changed. */
+void gateway_follow(struct dp *d);
 
 /* stats.c. Collects the statistics for dp_stats_get(). */
 void stats_collect(struct dp *d);

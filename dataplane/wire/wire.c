@@ -290,6 +290,24 @@ static int limit_sending(struct kern *k, const struct wire_iface *i, int ifindex
 	return sysctl_set(path, text);
 }
 
+/* Without an address of its own, even a loose rp_filter would drop all that arrives. */
+static int set_forwarded(struct kern *k, const struct wire_iface *i, int ifindex, struct mesh_err *err)
+{
+	struct kern_neigh gw = { .ifindex = ifindex, .ip = i->gateway };
+	bool ipv6 = !ip_addr_is_none(&i->ip6);
+
+	memcpy(gw.mac, i->host_mac, 6);
+	conf("ipv6", i->name, "addr_gen_mode", "1"); /* none */
+	conf("ipv6", i->name, "disable_ipv6", ipv6 ? "0" : "1");
+	int rc = kern_link_up_with(k, ifindex, i->device_mtu, &(struct kern_setting){ IPV4_DEVCONF_RP_FILTER, 0 }, 1);
+	if (!rc)
+		rc = kern_neigh_set(k, &gw);
+	gw.ip = i->gateway6;
+	if (!rc && ipv6)
+		rc = kern_neigh_set(k, &gw);
+	return rc ? mesh_fail(err, rc, "%s", i->name) : 0;
+}
+
 /* Configures an interface, from inside the task's namespace. metric6 is that of the task's default route for IPv6. */
 static int set_inside(struct kern *k, const struct wire_iface *i, int ifindex, uint32_t metric6, struct mesh_err *err)
 {
@@ -374,7 +392,10 @@ static int wire_inside(int ns, struct wire_iface *ifaces, size_t n, struct mesh_
 		/* Each task of a pod has a default route of its own, so the others keep theirs when it ends. */
 		if (ifaces[i].shared && !metric6)
 			metric6 = METRIC6 + (uint32_t)l.ifindex;
-		rc = set_inside(in.k, &ifaces[i], l.ifindex, metric6, err);
+		if (ifaces[i].forwarded)
+			rc = set_forwarded(in.k, &ifaces[i], l.ifindex, err);
+		else
+			rc = set_inside(in.k, &ifaces[i], l.ifindex, metric6, err);
 	}
 	leave_task(&in);
 	return rc;

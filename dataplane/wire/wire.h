@@ -47,6 +47,7 @@ struct wire_iface {
 	bool stays_wide;     /* The devices do not shrink, so open connections keep the size of their packets. */
 	bool default_route;
 	bool has_clients; /* clients of published ports may arrive by it */
+	bool forwarded;   /* Its addresses are not in the namespace, but behind it. It gets no routes. */
 	bool shared;      /* other tasks have interfaces in the same namespace */
 	bool next_hop; /* the host's route names it as gateway, so a packet may get another destination after routing */
 	bool single_sctp;    /* the task sends no merged SCTP packets by it (bpf/tunnel/encap.h) */

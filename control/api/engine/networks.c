@@ -16,6 +16,7 @@
 #include "control/api/engine/run_networks.h"
 #include "control/api/engine/standalone_networks.h"
 #include "control/api/swarm/view.h"
+#include "control/model/network/vpn.h"
 #include "control/model/network/builtin_networks.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/network.h"
@@ -307,6 +308,11 @@ static int build_remove(struct req *r, struct store_tx *tx, struct mesh_err *err
 	if (used && n->spec.ingress)
 		return api_rpc_fail(err, MESH_E_IN_USE, "FailedPrecondition",
 		                    "ingress network cannot be removed because service %s depends on it", user);
+	const struct md_vpn *vpn = store_get(r->store, STORE_VPN, MD_VPN_ID);
+	if (n->spec.ingress && vpn && vpn->enabled)
+		return api_rpc_fail(
+			err, MESH_E_IN_USE, "FailedPrecondition",
+			"ingress network cannot be removed because the VPN depends on it: meshctl vpn disable");
 	if (used)
 		return api_rpc_fail(err, MESH_E_IN_USE, "FailedPrecondition", "network %s is in use by service %s",
 		                    n->meta.id, user);

@@ -8,6 +8,7 @@
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 #include "control/manager/allocator/kept.h"
+#include "control/manager/allocator/peers.h"
 #include "control/model/labels/stateful.h"
 #include "control/model/objects/member.h"
 
@@ -68,7 +69,7 @@ bool alloc_node_covered(const struct md_node *n, const char *subnet, struct cidr
 }
 
 /* Sets *what to the range in the way. */
-static bool is_blocked(const struct alloc *a, struct cidr c, bool in_routes, struct cidr *what)
+static bool is_in_use(const struct alloc *a, struct cidr c, bool in_routes, struct cidr *what)
 {
 	MAP_FOREACH(&a->routed, e) {
 		*what = *(const struct cidr *)e->value;
@@ -79,6 +80,12 @@ static bool is_blocked(const struct alloc *a, struct cidr c, bool in_routes, str
 	if (n)
 		*what = n->subnet;
 	return n || node_in_the_way(a, c, in_routes, what);
+}
+
+/* A subnet in a peer's file is left to the network that the peer was granted. */
+static bool is_blocked(const struct alloc *a, struct cidr c, bool in_routes, struct cidr *what)
+{
+	return is_in_use(a, c, in_routes, what) || peers_cover(a, c, what);
 }
 
 /* The first free subnet of pool at or after from. */
@@ -168,6 +175,16 @@ static bool take_kept_subnet(const struct alloc *a, const struct akept *kept, st
 			return true;
 		}
 	return false;
+}
+
+/* g may be NULL. */
+static bool take_granted_subnet(const struct alloc *a, const struct md_grant *g, const struct md_network_spec *spec,
+                                struct cidr *out)
+{
+	struct cidr what;
+	if (!g || spec->ingress || g->ipv6_only != spec->ipv4_disabled)
+		return false;
+	return !cidr_parse(g->subnet, out) && !is_in_use(a, *out, true, &what);
 }
 
 static bool vni_used(const struct alloc *a, uint32_t vni, const char *self)
@@ -374,6 +391,21 @@ void alloc_network_ipv6(const struct alloc *a, struct md_network *n, bool on)
 	put_config6(n, &net6, 64);
 }
 
+/* Leaves net6 and bits as they are unless g, which may be NULL, has a prefix that is free. */
+static void take_granted_net6(const struct alloc *a, const struct md_grant *g, const char *id, struct ip_addr *net6,
+                              unsigned *bits)
+{
+	struct ip_addr granted;
+	unsigned granted_bits;
+	if (!g || !g->subnet6 || ip_addr_parse_net6(g->subnet6, &granted, &granted_bits))
+		return;
+	if (net6_in_the_way(a, &granted, granted_bits, id))
+		return;
+
+	*net6 = granted;
+	*bits = granted_bits;
+}
+
 int alloc_network(struct alloc *a, struct md_network *n, struct mesh_err *err)
 {
 	const struct md_ipam_config *asked = asked_config(&n->spec, false);
@@ -397,7 +429,8 @@ int alloc_network(struct alloc *a, struct md_network *n, struct mesh_err *err)
 	if (!n->vni && md_network_encrypted(&n->spec))
 		vni |= DP_VNI_ENCRYPTED;
 	const struct akept *kept = kept_find(&a->kept, name, NULL);
-	if (!rc && !asked && !take_kept_subnet(a, kept, &subnet))
+	const struct md_grant *granted = peers_grant(a, name);
+	if (!rc && !asked && !take_granted_subnet(a, granted, &n->spec, &subnet) && !take_kept_subnet(a, kept, &subnet))
 		rc = pick_subnet(a, n->spec.ingress || n->spec.ipv4_disabled, &subnet, err);
 	if (rc)
 		return mesh_wrap(err, rc, "network '%s'", name);
@@ -415,6 +448,8 @@ int alloc_network(struct alloc *a, struct md_network *n, struct mesh_err *err)
 		str_set(&c->gateway, asked->gateway);
 	else
 		str_set(&c->gateway, cidr_format_addr(subnet.base + 1, text));
+	if (n->spec.ipv6_enabled && ip_addr_is_none(&net6))
+		take_granted_net6(a, granted, n->meta.id, &net6, &bits6);
 	if (n->spec.ipv6_enabled && ip_addr_is_none(&net6) && kept && !net6_in_the_way(a, &kept->net6, 64, n->meta.id))
 		net6 = kept->net6;
 	if (n->spec.ipv6_enabled && ip_addr_is_none(&net6))

@@ -23,7 +23,9 @@
 
 struct alloc;
 struct md_member;
+struct md_peer;
 struct md_volume;
+struct md_vpn;
 struct alloc *alloc_new(void);
 void alloc_free(struct alloc *a);
 
@@ -49,6 +51,11 @@ void alloc_member_del(struct alloc *a, const char *id);
 /* A member that is made anew gets the addresses that its volumes remember, and their networks get the same subnets. */
 void alloc_volume_put(struct alloc *a, const struct md_volume *v);
 void alloc_volume_del(struct alloc *a, const char *id);
+/* A peer keeps its addresses while their networks are gone, and a new network of such a name gets the same subnets. */
+void alloc_peer_put(struct alloc *a, const struct md_peer *p);
+void alloc_peer_del(struct alloc *a, const char *id);
+/* Records the port and the address of the VPN's gateway. v may be NULL. */
+void alloc_vpn_put(struct alloc *a, const struct md_vpn *v);
 void alloc_former_put(struct alloc *a, const struct md_former *f);
 void alloc_former_del(struct alloc *a, const struct md_former *f);
 
@@ -66,6 +73,9 @@ bool alloc_service_done(const struct alloc *a, const struct md_service *s);
 [[nodiscard]] int alloc_service(struct alloc *a, struct md_service *s, struct mesh_err *err);
 /* Adds an address on each overlay of the spec and, if the task publishes ports there, on the ingress network. */
 [[nodiscard]] int alloc_task(struct alloc *a, struct md_task *t, struct mesh_err *err);
+
+/* Finds a free address of the network with this id. The caller records it by putting its object. */
+bool alloc_free_address(struct alloc *a, const char *network, uint32_t *addr);
 
 /* ---- addresses of the ingress network that no service and no task holds ---- */
 

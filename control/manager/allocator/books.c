@@ -13,6 +13,7 @@
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
 #include "control/manager/allocator/kept.h"
+#include "control/manager/allocator/peers.h"
 
 struct alloc *alloc_new(void)
 {
@@ -73,12 +74,14 @@ void alloc_free(struct alloc *a)
 		strs_clear(e->value);
 		free(e->value);
 	}
+	map_fini_with(&a->granted, holder_free);
 	MAP_FOREACH(&a->hosts, e)
 		holder_free(e->value);
 	MAP_FOREACH(&a->members, e)
 		sch_free(&md_member_schema, e->value);
 	map_fini(&a->members);
 	kept_fini(&a->kept);
+	peers_fini(a);
 	map_fini(&a->hosts);
 	map_fini_with(&a->lan, alan_free);
 	map_free_values(&a->left);
@@ -348,7 +351,7 @@ void holder_release(struct alloc *a, struct aholder *h)
 	h->ports.len = 0;
 }
 
-static struct aholder *holder_of(struct alloc *a, struct map *m, const char *id)
+struct aholder *holder_of(struct alloc *a, struct map *m, const char *id)
 {
 	struct aholder *h = map_get(m, id);
 	if (h) {
@@ -360,7 +363,7 @@ static struct aholder *holder_of(struct alloc *a, struct map *m, const char *id)
 	return h;
 }
 
-static void holder_del(struct alloc *a, struct map *m, const char *id)
+void holder_del(struct alloc *a, struct map *m, const char *id)
 {
 	struct aholder *h = map_del(m, id);
 	if (!h)
@@ -497,7 +500,10 @@ void alloc_network_put(struct alloc *a, const struct md_network *o)
 	n->ingress = o->spec.ingress;
 	if (n->ingress)
 		a->ingress = n;
+	const struct cidr before = n->subnet;
 	net_shape(n, o);
+	if (n->subnet.base != before.base || n->subnet.bits != before.bits)
+		peers_take_again(a, n->name);
 	if (n->subnet.bits && n->subnet.base + cidr_size(n->subnet) > a->subnet_cursor && !o->spec.ipam && !n->ingress)
 		a->subnet_cursor = n->subnet.base + cidr_size(n->subnet);
 	if (n->vni % DP_VNI_ENCRYPTED >= a->vni_cursor)
@@ -533,6 +539,7 @@ void alloc_network_del(struct alloc *a, const char *id)
 	if (n->users) { /* some objects still refer to it */
 		forget_net(a, &a->services, n);
 		forget_net(a, &a->tasks, n);
+		forget_net(a, &a->granted, n);
 	}
 	net_free(n);
 }

@@ -78,6 +78,8 @@ struct alloc {
 	struct map services; /* id -> struct aholder */
 	struct map tasks;    /* id of a task or a member -> struct aholder */
 	struct map members;  /* id -> struct md_member */
+	struct map peers;    /* id -> struct md_peer */
+	struct map granted;  /* id of a peer -> struct aholder */
 	struct map kept;     /* id of a volume -> its kept addresses (kept.c) */
 	struct map nodes;    /* id -> struct anode */
 	struct map routed; /* id of a routed address of the cluster, or of a macvlan or ipvlan network -> struct cidr */
@@ -112,6 +114,9 @@ const struct alan *alan_of(const struct alloc *a, const struct ip_addr *ip);
 char *alan_slot(const struct md_task *t);
 /* Returns the attachment of t's member to the network, or NULL. */
 const struct md_attachment *anet_member(const struct alloc *a, const struct anet *n, const struct md_task *t);
+/* Returns the holder with this id in m, which holds nothing now. */
+struct aholder *holder_of(struct alloc *a, struct map *m, const char *id);
+void holder_del(struct alloc *a, struct map *m, const char *id);
 void holder_take(struct aholder *h, struct anet *n, uint32_t addr);
 void holder_release(struct alloc *a, struct aholder *h);
 const char *port_owner(const struct alloc *a, uint32_t key);

@@ -75,7 +75,7 @@ bool disp_sees(const struct disp *d, const struct session *s, const char *key)
 	const char *net = world_key_network(key);
 	if (s->level < world_kind_of(key)->level)
 		return false;
-	if (!*net || map_has(&s->nets, net))
+	if (!*net || map_has(&s->nets, net) || streq(net, s->node.s))
 		return true;
 	const struct md_network *n = store_get(d->store, STORE_NETWORK, net);
 	return n && n->spec.ingress;
@@ -154,26 +154,41 @@ static void mark_service(struct disp *d, const struct md_service *svc)
 			disp_mark(d, 's', svc->meta.id, n->meta.id);
 }
 
-/*
- * Counts the node's tasks that use the networks of t. With the first and without the last one, all objects of a network
- * are compared for the node.
- */
+/* Counts the node's uses of a network. With the first and without the last one, all its objects are compared for the node. */
+static void use_network(struct disp *d, struct session *s, const char *net, int delta)
+{
+	uintptr_t n = (uintptr_t)map_get(&s->nets, net), now = n + (uintptr_t)delta;
+
+	if (now)
+		map_put(&s->nets, net, (void *)now);
+	else
+		map_del(&s->nets, net);
+	if (n && now)
+		return;
+
+	struct map *keys = keys_of_network(d, net);
+	MAP_FOREACH(keys, e)
+		touch_session_key(s, e->key);
+}
+
 static void use_networks(struct disp *d, const struct md_task *t, int delta)
 {
 	struct session *s = session_of(d, t->node.s);
-	for (size_t i = 0; s && i < t->attachments.n; i++) {
-		const char *net = t->attachments.v[i].network.s;
-		uintptr_t n = (uintptr_t)map_get(&s->nets, net), now = n + (uintptr_t)delta;
-		if (now)
-			map_put(&s->nets, net, (void *)now);
-		else
-			map_del(&s->nets, net);
-		if (n && now)
-			continue;
-		struct map *keys = keys_of_network(d, net);
-		MAP_FOREACH(keys, e)
-			touch_session_key(s, e->key);
-	}
+	for (size_t i = 0; s && i < t->attachments.n; i++)
+		use_network(d, s, t->attachments.v[i].network.s, delta);
+}
+
+void disp_set_gateway(struct disp *d, const char *node, const struct str_list *networks)
+{
+	struct session *before = session_of(d, d->gateway.s), *now = session_of(d, node);
+
+	for (size_t i = 0; now && i < networks->n; i++)
+		use_network(d, now, networks->v[i], 1);
+	for (size_t i = 0; before && i < d->gateway_nets.n; i++)
+		use_network(d, before, d->gateway_nets.v[i], -1);
+	mesh_id_set(d->gateway.s, now ? node : "");
+	strs_clear(&d->gateway_nets);
+	strs_add_all(&d->gateway_nets, networks);
 }
 
 static bool must_drain(const struct md_task *t)
@@ -251,6 +266,8 @@ static struct session *session_add(struct disp *d, const struct md_node *n, int6
 static void node_event(struct disp *d, const struct md_node *old, const struct md_node *new)
 {
 	const struct md_node *n = new ? new : old;
+	if (!new && streq(d->gateway.s, n->meta.id))
+		d->gateway = (node_id){ 0 }; /* Its counts go with its session. */
 	if (!new)
 		session_free(map_del(&d->sessions, n->meta.id));
 	else if (!session_of(d, n->meta.id))
@@ -363,6 +380,7 @@ void disp_free(struct disp *d)
 	map_fini(&d->draining);
 	map_fini(&d->unknown);
 	map_fini(&d->old_verdicts);
+	strs_clear(&d->gateway_nets);
 	for (size_t i = 0; i < d->statuses.len; i++)
 		sch_clear(&md_task_status_schema, &d->statuses.data[i].status);
 	vec_fini(&d->statuses);

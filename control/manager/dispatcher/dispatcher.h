@@ -97,6 +97,8 @@ const struct store *disp_store(const struct disp *d);
 void disp_mark(struct disp *d, char kind, const char *id, const char *net);
 /* For a kind with one object for each stored one: marks that of the event, or all if ev is NULL. */
 void disp_mark_stored(struct disp *d, char kind, enum store_kind stored, const struct store_event *ev);
+/* The node of the VPN's gateway gets the objects of these networks, as if it had tasks there. node "": none does. */
+void disp_set_gateway(struct disp *d, const char *node, const struct str_list *networks);
 /* Marks the services whose labels name others. */
 void disp_mark_naming(struct disp *d);
 /* Have all live nodes acknowledged the present state of an object that is on no network? */

@@ -49,7 +49,7 @@ struct session { /* one for every node of the store, connected or not */
 	struct map dirty;             /* keys to compare with what was sent */
 	struct map tasks;             /* task id -> signature of what was sent, as a pointer */
 	struct map dirty_tasks;
-	struct map nets; /* network id -> number of the node's tasks that use it */
+	struct map nets; /* network id -> number of the node's tasks that use it, and 1 for the gateway */
 	char *addr;      /* not in the store yet: */
 	struct md_node_description *desc;
 	bool news_in_flight; /* addr and desc are in the transaction under way */
@@ -80,6 +80,8 @@ struct disp {
 	bool wake;        /* disp_step has work although nothing is queued */
 	uint64_t version;
 	struct map old_verdicts; /* This maps a task's id to its enum verdict_age, as a pointer. */
+	node_id gateway;         /* These two are as given to disp_set_gateway. */
+	struct str_list gateway_nets;
 	struct doubt doubt;
 	bool doubts;
 };

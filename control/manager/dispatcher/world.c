@@ -50,7 +50,7 @@ static void name_network(const struct world_ref *ref, bool del, void *change)
 	mesh_id_set(c->network->id.s, ref->id);
 }
 
-static void name_service(const struct world_ref *ref, bool del, void *change)
+void world_name_service(const struct world_ref *ref, bool del, void *change)
 {
 	struct dp_change *c = change;
 	*c = (struct dp_change){ .kind = DP_SERVICE, .del = del, .service = XNEW(struct dp_service) };
@@ -398,7 +398,7 @@ const struct world_list world_dataplane = { &dp_change_schema, append, 1 };
 
 static const struct world_kind kinds[] = {
 	{ 'e', 0, &world_dataplane, world_name_endpoint, fill_endpoint },
-	{ 's', 0, &world_dataplane, name_service, fill_service },
+	{ 's', 0, &world_dataplane, world_name_service, fill_service },
 	{ 'N', 0, &world_dataplane, name_node, fill_node },
 	{ 'n', 0, &world_dataplane, name_network, fill_network },
 	{ 'f', 0, &world_dataplane, name_former, fill_former },

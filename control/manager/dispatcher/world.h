@@ -3,6 +3,7 @@
  * Role:  which objects the data plane needs, built from the store's: their keys, content and network. Pure.
  * Keys:  "<letter>/<id>" or "<letter>/<id>/<network>". The core has "N/<node>", "n/<network>", "s/<service>/<network>",
  *        "e/<task>/<network>" and, for a former address, "f/<task>/<network>". Features add kinds.
+ *        With the id of a node in place of a network, the object goes to that node alone.
  */
 #pragma once
 
@@ -48,7 +49,8 @@ struct world_kind {
 	bool (*fill)(const struct store *s, const struct world_ref *ref, void *change);
 };
 const struct world_kind *world_kind_of(const char *key);
-/* world_kind.name for endpoints. */
+/* These are world_kind.name for services and endpoints. */
+void world_name_service(const struct world_ref *ref, bool del, void *change);
 void world_name_endpoint(const struct world_ref *ref, bool del, void *change);
 
 /*

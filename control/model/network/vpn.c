@@ -14,8 +14,7 @@ SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(7, ID, "NodeID", node, SCH_READONLY),
        SF(8, ID, "ingress", ingress, SCH_INTERNAL),
        SF(9, STR, "addr", addr, SCH_INTERNAL),
-       SF(10, STR, "vip", vip, SCH_INTERNAL),
-       SF(11, MAP, "endpoints", endpoints, SCH_INTERNAL));
+       SF(10, MAP, "endpoints", endpoints, SCH_INTERNAL));
 #undef T
 
 #define T md_grant
@@ -33,7 +32,7 @@ SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(3, BYTES, "PublicKey", public_key, SCH_ALWAYS),
        SF(4, BOOL, "Server", server, SCH_ALWAYS),
        SF(5, TIME, "ExpiresAt", expires_at, 0),
-       SF_LIST(6, "Networks", grants, md_grant, SCH_ALWAYS));
+       SF_LIST(6, "grants", grants, md_grant, SCH_INTERNAL));
 #undef T
 
 bool md_grant_fits(const struct md_grant *g, const struct md_network *n)

@@ -20,9 +20,9 @@ struct md_vpn {
 	char *endpoint; /* the host name or address that new files get; NULL: one is chosen for each */
 	struct bytes private_key, public_key;
 	/* The leader sets the rest. */
-	node_id node;             /* has the gateway; empty: no node can */
-	network_id ingress;       /* has these two addresses: */
-	char *addr, *vip;         /* of the gateway, and of its service */
+	node_id node; /* has the gateway; empty: no node can */
+	network_id ingress;
+	char *addr;               /* of the gateway on that network */
 	struct str_map endpoints; /* id of a peer -> "ADDRESS PORT", from which it was last heard */
 };
 

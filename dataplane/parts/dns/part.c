@@ -192,8 +192,31 @@ static void touch_names(struct desired *desired, const task_id *task)
 	}
 }
 
-int dns_attach(struct dns_part *self, const struct dp_attach *a, const struct dp_task *t, int ns, struct mesh_err *err)
+/* Each daemon opens other ports, so the resolver of the last one can answer until the gateway's rules name them. */
+static int attach_peer(struct dns_part *self, const struct dp_attach *a, struct dp_task *t, int ns,
+                       struct mesh_err *err)
 {
+	int udp, tcp, prev = netns_enter(ns, err);
+	if (prev < 0)
+		return prev;
+
+	int rc = dns_sockets_open_any(PEER_RESOLVER, &udp, &tcp, err);
+	netns_leave(prev);
+	if (rc)
+		return rc;
+	t->dns_udp_port = dns_socket_chosen_port(udp);
+	t->dns_tcp_port = dns_socket_chosen_port(tcp);
+	serve(self, a, t, udp, tcp, a->pid);
+	return 0;
+}
+
+int dns_attach(struct dns_part *self, const struct dp_attach *a, struct dp_task *t, int ns, struct mesh_err *err)
+{
+	if (a->kind == DP_ATTACH_GATEWAY)
+		return 0;
+	if (a->kind == DP_ATTACH_PEER)
+		return attach_peer(self, a, t, ns, err);
+
 	pid_t keeper;
 	int udp, tcp, rc = resolver_sockets(self, a, ns, &udp, &tcp, &keeper, err);
 	if (rc)
@@ -222,7 +245,8 @@ void dns_attach_early(struct dns_part *self, const struct dp_attach *a)
 
 void dns_reattach(struct dns_part *self, const struct dp_attach *a, const struct dp_task *t)
 {
-	serve(self, a, t, -1, -1, 0);
+	if (a->kind != DP_ATTACH_GATEWAY)
+		serve(self, a, t, -1, -1, 0);
 }
 
 void dns_detach(struct dns_part *self, const task_id *task)

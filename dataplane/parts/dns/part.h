@@ -12,7 +12,7 @@ void dns_apply_rules(struct dns_part *self);
 /* As dns_server_set_granter. */
 void dns_set_granter(struct dns_part *self, dns_granter granter, void *arg);
 /* Answers the queries of t, whose namespace is ns. */
-[[nodiscard]] int dns_attach(struct dns_part *self, const struct dp_attach *a, const struct dp_task *t, int ns,
+[[nodiscard]] int dns_attach(struct dns_part *self, const struct dp_attach *a, struct dp_task *t, int ns,
                              struct mesh_err *err);
 /* Does that for a task that waits to be attached, if its shim has the sockets. Its networks must be known. */
 void dns_attach_early(struct dns_part *self, const struct dp_attach *a);

@@ -17,19 +17,36 @@ static struct sockaddr_in own_addr(void)
 		                     .sin_addr.s_addr = htonl(0x7f00000b) };
 }
 
-int dns_sockets_open(int *udp, int *tcp, struct mesh_err *err)
+static int open_at(struct sockaddr_in sa, int *udp, int *tcp)
 {
-	struct sockaddr_in sa = own_addr();
 	CLEAN_CLOSE int u = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	CLEAN_CLOSE int t = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	int one = 1;
 	if (u < 0 || t < 0 || setsockopt(t, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) < 0 ||
 	    bind(u, (struct sockaddr *)&sa, sizeof(sa)) < 0 || bind(t, (struct sockaddr *)&sa, sizeof(sa)) < 0 ||
 	    listen(t, 64) < 0)
-		return mesh_fail(err, -errno, "resolver at 127.0.0.11:53");
+		return -errno;
 	*udp = TAKE_FD(u);
 	*tcp = TAKE_FD(t);
 	return 0;
+}
+
+int dns_sockets_open(int *udp, int *tcp, struct mesh_err *err)
+{
+	int rc = open_at(own_addr(), udp, tcp);
+	return rc ? mesh_fail(err, rc, "resolver at 127.0.0.11:53") : 0;
+}
+
+int dns_sockets_open_any(const char *addr, int *udp, int *tcp, struct mesh_err *err)
+{
+	int rc = open_at((struct sockaddr_in){ .sin_family = AF_INET, .sin_addr.s_addr = inet_addr(addr) }, udp, tcp);
+	return rc ? mesh_fail(err, rc, "resolver at %s", addr) : 0;
+}
+
+uint16_t dns_socket_chosen_port(int fd)
+{
+	struct sockaddr_in sa = { 0 };
+	return getsockname(fd, (struct sockaddr *)&sa, &(socklen_t){ sizeof(sa) }) ? 0 : ntohs(sa.sin_port);
 }
 
 uint16_t dns_socket_port(int fd, int type)

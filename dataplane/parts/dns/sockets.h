@@ -9,6 +9,9 @@
 
 /* Opens UDP and TCP sockets at 127.0.0.11:53 in the namespace of the calling thread. */
 [[nodiscard]] int dns_sockets_open(int *udp, int *tcp, struct mesh_err *err);
+/* The same at an IPv4 address, on ports that the kernel chooses. */
+[[nodiscard]] int dns_sockets_open_any(const char *addr, int *udp, int *tcp, struct mesh_err *err);
+uint16_t dns_socket_chosen_port(int fd);
 /* The port of a socket of that type (SOCK_DGRAM, SOCK_STREAM) at 127.0.0.11; 0: it is none. */
 uint16_t dns_socket_port(int fd, int type);
 

@@ -163,6 +163,16 @@ static void name_nets(struct node *node, int ns, bool shared, const struct dp_ta
 	}
 }
 
+/* All peers have their interfaces in one namespace, so both ends get the name of the host's end. */
+static void name_peer_nets(const struct node *node, struct dp_task *t)
+{
+	LIST_EACH(&t->nets, struct dp_tnet, n) {
+		wire_host_name(&node->wire, t->id.s, n->network.s, n->wire.host_name);
+		memcpy(n->wire.name, n->wire.host_name, sizeof(n->wire.name));
+		n->wire.forwarded = true;
+	}
+}
+
 int interfaces_resolve(struct interfaces_part *self, int ns, const struct dp_attach *a, struct dp_task *t,
                        struct mesh_err *err)
 {
@@ -172,7 +182,10 @@ int interfaces_resolve(struct interfaces_part *self, int ns, const struct dp_att
 
 	for (size_t i = 0; i < a->nets.n; i++)
 		LIST_ADD(&t->nets)->network = a->nets.v[i].network;
-	name_nets(node, ns, a->shared || t->lans.n, t, t->nets.v, t->nets.n);
+	if (a->kind == DP_ATTACH_PEER)
+		name_peer_nets(node, t);
+	else
+		name_nets(node, ns, a->shared || t->lans.n, t, t->nets.v, t->nets.n);
 	for (size_t i = 0; i < a->nets.n; i++) {
 		const struct dp_attach_net *n = &a->nets.v[i];
 		struct dp_tnet *out = &t->nets.v[i];

@@ -19,12 +19,12 @@ static int need_program(struct mesh_err *err)
 	return mesh_fail(err, MESH_E_NOT_FOUND, "this kernel has no WireGuard: apt install wireguard-go");
 }
 
-static int add_device(struct wg_control *c, const struct node *node, const char *name, const struct wg_control *like,
+static int add_device(struct wg_control *c, struct kern *k, const char *name, const struct wg_control *like,
                       struct mesh_err *err)
 {
 	int rc = like && like->process ? MESH_E_UNSUPPORTED : wg_open(&c->kernel, NULL);
 	if (!rc)
-		rc = kern_wireguard_add(node->wire.k, name);
+		rc = kern_wireguard_add(k, name);
 	if (rc != MESH_E_UNSUPPORTED)
 		return rc ? mesh_fail(err, rc, "WireGuard device %s", name) : 0;
 
@@ -50,7 +50,7 @@ static int open_kernel(struct wg_control *c, const char *name)
 }
 
 /* is_new: the device was just made, so a process that still runs has served an earlier one. */
-static int open_process(struct wg_control *c, const struct node *node, const char *name, bool is_new,
+static int open_process(struct wg_control *c, const struct node *node, struct kern *k, const char *name, bool is_new,
                         struct mesh_err *err)
 {
 	c->process = wg_process_new(node, name, c->port);
@@ -63,23 +63,23 @@ static int open_process(struct wg_control *c, const struct node *node, const cha
 		return rc;
 	rc = wg_process_add_device(name);
 	if (!rc)
-		rc = kern_note_set(node->wire.k, c->ifindex, ""); /* The note was about the key that is gone. */
+		rc = kern_note_set(k, c->ifindex, ""); /* The note was about the key that is gone. */
 	if (!rc)
 		rc = wg_control_renew_key(c);
 	return rc ? mesh_fail(err, rc, "configuring the tun device %s", name) : 0;
 }
 
-int wg_control_open(struct wg_control *c, const struct node *node, const char *name, uint16_t port,
+int wg_control_open(struct wg_control *c, const struct node *node, struct kern *k, const char *name, uint16_t port,
                     const struct wg_control *like, struct mesh_err *err)
 {
 	struct kern_link link;
-	int rc = kern_link_get(node->wire.k, name, &link);
+	int rc = kern_link_get(k, name, &link);
 	bool is_new = rc == -ENODEV;
 	if (is_new) {
-		rc = add_device(c, node, name, like, err);
+		rc = add_device(c, k, name, like, err);
 		if (rc)
 			return rc;
-		rc = kern_link_get(node->wire.k, name, &link);
+		rc = kern_link_get(k, name, &link);
 	}
 	if (rc)
 		return mesh_fail(err, rc, "WireGuard device %s", name);
@@ -90,7 +90,7 @@ int wg_control_open(struct wg_control *c, const struct node *node, const char *n
 	c->ifindex = link.ifindex;
 	c->port = port;
 	if (is_tun)
-		return open_process(c, node, name, is_new, err);
+		return open_process(c, node, k, name, is_new, err);
 	rc = open_kernel(c, name);
 	return rc ? mesh_fail(err, rc, "configuring the WireGuard device %s", name) : 0;
 }
@@ -161,22 +161,33 @@ int wg_control_read(struct wg_control *c, struct wg_device *out)
 	if (!c->process || c->process->pid)
 		return judge(c, uapi_read(uapi_of(c), out, NULL));
 
-	uapi_public_key(c->process->private_key, out->key);
+	wg_key_public(c->process->private_key, out->key);
 	out->port = c->port;
 	return 0;
 }
 
 /* wireguard-go can deadlock if its key changes during a handshake. So wg_control_repair starts another process. */
-int wg_control_renew_key(struct wg_control *c)
+int wg_control_set_key(struct wg_control *c, const uint8_t private_key[WG_KEY])
 {
 	if (c->kernel)
-		return wg_set_key(c->kernel, c->ifindex, c->port);
+		return wg_set_key(c->kernel, c->ifindex, private_key, c->port);
 
-	int rc = wg_process_renew_key(c->process);
-	if (!rc && c->process->pid) {
+	memcpy(c->process->private_key, private_key, WG_KEY);
+	if (c->process->pid) {
 		wg_process_stop(c->process);
 		c->process->start_at = clock_mono_ns();
 	}
+	return 0;
+}
+
+int wg_control_renew_key(struct wg_control *c)
+{
+	uint8_t key[WG_KEY];
+	int rc = wg_key_new(key);
+
+	if (!rc)
+		rc = wg_control_set_key(c, key);
+	mesh_wipe(key, sizeof(key));
 	return rc;
 }
 

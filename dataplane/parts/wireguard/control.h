@@ -4,6 +4,7 @@
  *         those of netlink/wireguard.h do.
  * Kind:   a device that exists keeps its kind. A new one is the kernel's if the kernel has WireGuard.
  * Thread: the data plane's, except for wg_control_peek. Calls block for an answer.
+ *         It is in the device's network namespace for wg_control_open, wg_control_up and wg_control_repair.
  */
 #pragma once
 
@@ -22,8 +23,8 @@ struct wg_control {
  * Makes the device if it is missing, and gives it a key if it has none. Returns MESH_E_NOT_FOUND if that needs wireguard-go
  * to be installed. like: an open device whose kind a new one gets; may be NULL. name is borrowed. Close c also after a failure.
  */
-[[nodiscard]] int wg_control_open(struct wg_control *c, const struct node *node, const char *name, uint16_t port,
-                                  const struct wg_control *like, struct mesh_err *err);
+[[nodiscard]] int wg_control_open(struct wg_control *c, const struct node *node, struct kern *k, const char *name,
+                                  uint16_t port, const struct wg_control *like, struct mesh_err *err);
 /* Opens a device as it is, only to read it and to call its peers. Any thread. */
 [[nodiscard]] int wg_control_peek(struct wg_control *c, const char *run_dir, const char *name);
 /* Leaves the device working. */
@@ -35,6 +36,8 @@ void wg_control_stop(struct wg_control *c);
 [[nodiscard]] int wg_control_up(struct wg_control *c, struct kern *k);
 /* out must be zeroed; vec_fini its peers. */
 [[nodiscard]] int wg_control_read(struct wg_control *c, struct wg_device *out);
+[[nodiscard]] int wg_control_set_key(struct wg_control *c, const uint8_t private_key[WG_KEY]);
+/* Makes a key, sets it, and forgets it unless wireguard-go needs it. */
 [[nodiscard]] int wg_control_renew_key(struct wg_control *c);
 [[nodiscard]] int wg_control_set_peer(struct wg_control *c, const struct wg_peer *p);
 [[nodiscard]] int wg_control_del_peer(struct wg_control *c, const struct wg_peer *p);

@@ -27,7 +27,7 @@ int wireguard_make(struct wireguard_part *self, int which, struct mesh_err *err)
 	const char *name = node->wire.wireguard_name[which];
 	const struct wg_control *like = which ? &self->link[0].control : NULL;
 
-	int rc = wg_control_open(&w->control, node, name, wireguard_port(node, which), like, err);
+	int rc = wg_control_open(&w->control, node, node->wire.k, name, wireguard_port(node, which), like, err);
 	w->ifindex = w->control.ifindex;
 	if (!w->ifindex)
 		wg_control_close(&w->control);

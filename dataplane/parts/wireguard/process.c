@@ -11,7 +11,6 @@
 #include <sys/epoll.h>
 #include <sys/ioctl.h>
 #include <sys/pidfd.h>
-#include <sys/random.h>
 #include <sys/wait.h>
 
 #include "base/os/confine.h"
@@ -237,17 +236,6 @@ int wg_process_start(struct wg_process *p)
 	bool has_ended = rc == -ECONNRESET || rc == -ECONNREFUSED || rc == -EPIPE;
 	if (rc)
 		wg_process_lose(p, has_ended && p->pid && ends_within(p, EXIT_MS) ? NULL : mesh_code_text(rc));
-	return rc;
-}
-
-int wg_process_renew_key(struct wg_process *p)
-{
-	uint8_t key[WG_KEY];
-	int rc = getrandom(key, sizeof(key), 0) == sizeof(key) ? 0 : -errno;
-
-	if (!rc)
-		memcpy(p->private_key, key, sizeof(key));
-	mesh_wipe(key, sizeof(key));
 	return rc;
 }
 

@@ -47,5 +47,3 @@ void wg_process_stop(struct wg_process *p);
 /* Ends it, reports that, and sets start_at. fault: what it did wrong; NULL: it has ended. */
 void wg_process_lose(struct wg_process *p, const char *fault);
 bool wg_process_has_ended(const struct wg_process *p);
-/* Makes the key that the next process gets. */
-[[nodiscard]] int wg_process_renew_key(struct wg_process *p);

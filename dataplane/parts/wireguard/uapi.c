@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <nettle/base16.h>
-#include <nettle/curve25519.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -21,11 +20,6 @@
 #define SECONDS_MAX (INT64_MAX / NS_PER_SEC - 1)
 
 /* ---- answers -------------------------------------------------------------------------------------- */
-
-void uapi_public_key(const uint8_t private_key[WG_KEY], uint8_t out[WG_KEY])
-{
-	curve25519_mul_g(out, private_key);
-}
 
 static bool parse_key(const char *text, uint8_t out[WG_KEY])
 {
@@ -57,11 +51,22 @@ static bool decode_endpoint(char *text, struct wg_peer *p, struct wg_device *out
 	char *colon = strrchr(text, ':');
 	if (!colon || !parse_port(colon + 1, &p->port))
 		return false;
+	*colon = '\0';
 	if (*text != '[')
-		return true;
+		return !ip_addr_parse(text, &p->heard_at, NULL);
 
 	text[strcspn(text, "%]")] = '\0';
-	return !ip_addr_parse(text + 1, &out->endpoint6, NULL);
+	if (ip_addr_parse(text + 1, &out->endpoint6, NULL))
+		return false;
+	p->heard_at = out->endpoint6;
+	return true;
+}
+
+static bool decode_bytes(const char *text, uint64_t *out)
+{
+	int64_t n = parse_number(text, INT64_MAX);
+	*out = n < 0 ? 0 : (uint64_t)n;
+	return n >= 0;
 }
 
 static bool decode_allowed(const char *text, struct wg_device *out)
@@ -83,6 +88,10 @@ static bool decode_peer_line(const char *name, char *value, struct wg_device *ou
 		return decode_endpoint(value, p, out);
 	if (streq(name, "allowed_ip"))
 		return decode_allowed(value, out);
+	if (streq(name, "rx_bytes"))
+		return decode_bytes(value, &p->received);
+	if (streq(name, "tx_bytes"))
+		return decode_bytes(value, &p->sent);
 	if (streq(name, "last_handshake_time_sec")) {
 		int64_t seconds = parse_number(value, SECONDS_MAX);
 		p->agreed = seconds < 0 ? 0 : seconds * NS_PER_SEC;
@@ -152,7 +161,7 @@ int uapi_decode(const char *text, size_t n, struct wg_device *out, uint8_t priva
 	int rc = decode_lines(text, n, line, out, key);
 	if (!rc && memcmp(key, no_key, WG_KEY) != 0) {
 		memcpy(private_key, key, WG_KEY);
-		uapi_public_key(key, out->key);
+		wg_key_public(key, out->key);
 	}
 	mesh_wipe(key, sizeof(key));
 	mesh_wipe(line, sizeof(line));
@@ -243,15 +252,28 @@ int uapi_set_port(const struct uapi *u, uint16_t port)
 	return set(u, "listen_port=%u\n", port);
 }
 
+static void put_allowed(struct buf *lines, const struct ip_addr *ip)
+{
+	char text[IP_ADDR_TEXT_MAX];
+	buf_printf(lines, "allowed_ip=%s/%d\n", ip_addr_format(ip, text), ip_addr_is_v4(ip) ? 32 : 128);
+}
+
 int uapi_set_peer(const struct uapi *u, const struct wg_peer *p)
 {
-	char key[KEY_TEXT], addr[IP_ADDR_TEXT_MAX], allowed[IP_ADDR_TEXT_MAX];
+	char key[KEY_TEXT], addr[IP_ADDR_TEXT_MAX];
 	struct ip_addr name = underlay_name(&p->addr);
+	CLEAN_BUF struct buf lines = { 0 };
 
-	ip_addr_format(&p->addr, addr);
-	CLEAN_FREE char *host = ip_addr_is_v4(&p->addr) ? xstrdup(addr) : xasprintf("[%s]", addr);
-	return set(u, "public_key=%s\nendpoint=%s:%u\nreplace_allowed_ips=true\nallowed_ip=%s/32\n",
-	           hex_format(p->key, WG_KEY, key), host, p->port, ip_addr_format(&name, allowed));
+	buf_printf(&lines, "public_key=%s\n", hex_format(p->key, WG_KEY, key));
+	if (p->port)
+		buf_printf(&lines, ip_addr_is_v4(&p->addr) ? "endpoint=%s:%u\n" : "endpoint=[%s]:%u\n",
+		           ip_addr_format(&p->addr, addr), p->port);
+	buf_puts(&lines, "replace_allowed_ips=true\n");
+	if (!p->allowed)
+		put_allowed(&lines, &name);
+	for (size_t i = 0; p->allowed && i < p->allowed->len; i++)
+		put_allowed(&lines, &p->allowed->data[i]);
+	return set(u, "%s", buf_str(&lines));
 }
 
 int uapi_del_peer(const struct uapi *u, const struct wg_peer *p)

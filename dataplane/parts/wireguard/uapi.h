@@ -28,4 +28,3 @@ struct uapi {
 
 /* Decodes a whole answer, and returns the error that it reports. Keys stay as they are if it has none. */
 [[nodiscard]] int uapi_decode(const char *text, size_t n, struct wg_device *out, uint8_t private_key[WG_KEY]);
-void uapi_public_key(const uint8_t private_key[WG_KEY], uint8_t out[WG_KEY]);
