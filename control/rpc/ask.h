@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  a manager makes the same call to all nodes, or to one. Records cost no credit: the manager takes each at once.
+ * Role:  a manager makes the same call to all nodes, or to one. It takes each record at once. Records cost no credit,
+ *        unless the node sends them with rpc_write_with_credit. The caller gives that back with rpc_ask_consumed.
  * Owner: the caller, which cancels it if it goes before on_end. No callback comes from within rpc_ask.
  */
 #pragma once
@@ -31,3 +32,7 @@ struct rpc_ask *rpc_ask(uv_loop_t *loop, struct mux *t, const struct store *stor
                         const struct rpc_ask_ops *ops, void *arg);
 /* The nodes cancel their jobs, and no callback follows. a may be NULL. */
 void rpc_ask_cancel(struct rpc_ask *a);
+/* These two are for a question to one node. They do nothing once its call has ended. */
+void rpc_ask_consumed(struct rpc_ask *a, size_t cost);
+/* Sends a few bytes to the node's handler. They cost no credit. */
+void rpc_ask_write(struct rpc_ask *a, const void *p, size_t n);

@@ -32,6 +32,20 @@ void rpc_ask_cancel(struct rpc_ask *a)
 	handle_close_free(&a->report, a);
 }
 
+void rpc_ask_consumed(struct rpc_ask *a, size_t cost)
+{
+	struct rpc_call *stream = a->parts.data[0]->stream;
+	if (stream)
+		mux_consumed(stream, cost);
+}
+
+void rpc_ask_write(struct rpc_ask *a, const void *p, size_t n)
+{
+	struct rpc_call *stream = a->parts.data[0]->stream;
+	if (stream)
+		(void)rpc_write(stream, p, n); /* a full queue takes them too */
+}
+
 static void on_report(uv_timer_t *t)
 {
 	struct rpc_ask *a = t->data;

@@ -59,6 +59,11 @@ bool rpc_write(struct rpc_call *call, const void *p, size_t n)
 	return mux_send(call, p, n, 0);
 }
 
+bool rpc_write_with_credit(struct rpc_call *call, const void *p, size_t n)
+{
+	return mux_send(call, p, n, n);
+}
+
 void rpc_send(struct rpc_call *call, const void *record)
 {
 	struct jw w = { 0 };

@@ -77,6 +77,8 @@ const struct rpc_method *rpc_method_of(const struct rpc_method *methods, const s
 void rpc_defer(struct rpc_call *call, void (*cancel)(void *job), void *job);
 /* Sends bytes that cost no credit. False: the send queue is full until on_room. */
 bool rpc_write(struct rpc_call *call, const void *p, size_t n);
+/* Sends bytes that cost one credit each (rpc_ask_consumed). False: pause until on_room. */
+bool rpc_write_with_credit(struct rpc_call *call, const void *p, size_t n);
 /* Sends a record of the method's schema. */
 void rpc_send(struct rpc_call *call, const void *record);
 /* Send the last record and end the call. The second takes what w holds. */
