@@ -73,11 +73,12 @@ $(B)/version:
 $(call obj,base/core/version.c): $(B)/version
 $(call obj,base/core/version.c): ALL_CFLAGS += $(VERSION_FLAGS)
 
-# meshctl loads wolfSSL and libmicrohttpd when it needs them, by the name of the library that the headers belong to.
-$(B)/gen/wolfssl_soname.h $(B)/gen/microhttpd_soname.h: $(B)/gen/%_soname.h: $(wildcard /usr/include/wolfssl/version.h /usr/include/microhttpd.h)
+# meshctl loads wolfSSL, libmicrohttpd and libpcap when it needs them, by the name of the library that the headers belong to.
+$(B)/gen/wolfssl_soname.h $(B)/gen/microhttpd_soname.h $(B)/gen/pcap_soname.h: $(B)/gen/%_soname.h: $(wildcard /usr/include/wolfssl/version.h /usr/include/microhttpd.h /usr/include/pcap/pcap.h)
 	@mkdir -p $(@D)
 	$(Q)readelf -d $$($(CC) -print-file-name=lib$*.so) | sed -n 's/.*SONAME.*\[\(.*\)\]/#define \U$*\E_SONAME "\1"/p' > $@
 $(call obj,cli/core/tls.c): $(B)/gen/wolfssl_soname.h
+$(call obj,cli/capture/filter.c): $(B)/gen/pcap_soname.h
 
 deps: ## install the Debian packages that are missing
 	$(Q)tests/deps.sh

@@ -29,7 +29,7 @@ API = ["http/", "access/", "common/", "swarm/", "mesh/", "engine/", "images/", "
 BELOW_API = ["base/", "control/effects/post.h", "control/rpc/ask.h", "control/model/", "control/manager/", "control/findings/", "control/process/", "control/blocking/", "control/loop/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h"]
 
 # What each feature needs of the others. None includes the daemon, and nothing includes follow, pools or the door.
-FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": [], "balance": [], "bench": [], "door": ["control/helpers/httpd/messages.h"], "images": [],
+FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": [], "balance": [], "bench": [], "capture": [], "door": ["control/helpers/httpd/messages.h"], "images": [],
                                   "policy": [], "backups": [], "bandwidth": [], "follow": [], "near": [], "ready": [], "stateful": [], "notices": [], "timeout": [], "reboots": [], "releases": [], "splits": [], "usage": [], "volumes": ["control/helpers/shared/fence.h"],
                                   "pools": ["control/features/autoscale/autoscaler.h", "control/features/volumes/feature.h", "control/features/volumes/moves/loss.h"]}
 BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
@@ -128,6 +128,7 @@ OWNER = {
     r"z(lib|std)\.h": r"control/(image|helpers|features/volumes/helpers|distribution)/|control/agent/logs/message\.c",
     r"seccomp\.h": r"base/os/confine\.c",
     r"pcre2\.h": r"base/spec/routes/budget\.c",
+    r"pcap/.*": r"cli/capture/filter\.c",
     r"curl/.*": r"control/helpers/registry/",
     r"microhttpd\.h": r"control/api/|cli/dashboard/server\.c",
     r"jansson\.h": r"control/(api|agent|image|distribution|doctor)/|control/model/(json\.[ch]|gojson_read\.c|tmpl\.c|log/source\.c)|cli/|base/spec/|base/go",

@@ -20,7 +20,7 @@ TIDY_CHANGED ?= 3e2cce61
 .PHONY: check-lint
 check-lint: ## lint, with clang-tidy on all new code
 	$(THEN) lint TIDY_CHANGED=
-lint-c: $(SKELS) $(addprefix $(B)/gen/,peer.skel.h wrap.skel.h wolfssl_soname.h microhttpd_soname.h)
+lint-c: $(SKELS) $(addprefix $(B)/gen/,peer.skel.h wrap.skel.h wolfssl_soname.h microhttpd_soname.h pcap_soname.h)
 	$(Q)clang-format-22 --dry-run -Werror $(call linted,'*.c' '*.h')
 	$(Q)/usr/bin/python3 tests/nested_conditionals.py --since $(NESTED_SINCE)
 	$(Q)/usr/bin/python3 tests/tidy.py --since $(TIDY_SINCE) $(TIDY_CHANGED:%=--changed %) -- $(STANDARD) $(INCLUDES) $(VERSION_FLAGS) -w

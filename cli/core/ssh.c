@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/pidfd.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 
 #include "base/os/io.h"
@@ -146,8 +147,19 @@ static const char **arguments(const char *url, const struct ssh_call *call, cons
 	return args;
 }
 
+static bool outlasts_interrupt;
+
+void ssh_outlast_interrupt(void)
+{
+	outlasts_interrupt = true;
+}
+
 static int run_ssh(const void *program)
 {
+	/* ssh keeps ignoring a signal that was ignored at its start. */
+	if (outlasts_interrupt && !prctl(PR_SET_PDEATHSIG, SIGTERM))
+		signal(SIGINT, SIG_IGN);
+
 	int rc = program_exec(program, NULL);
 
 	fprintf(stderr, "cannot run ssh: %s\n", mesh_code_text(rc));

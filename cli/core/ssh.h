@@ -23,3 +23,5 @@ struct ssh_call {
 };
 /* "ssh://[user@]host[:port][/path/of/the/socket]". Pure. */
 [[nodiscard]] int ssh_parse(const char *url, struct ssh_call *out, struct mesh_err *err);
+/* From now on, ssh goes on after Ctrl-C, and ends with the thread that has started it. */
+void ssh_outlast_interrupt(void);

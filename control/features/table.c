@@ -28,6 +28,7 @@
 	X(notices)                                                                                                     \
 	X(images)                                                                                                      \
 	X(bench)                                                                                                       \
+	X(capture)                                                                                                     \
 	X(usage)
 
 #define DECLARE(name) extern const struct feature name##_feature;

@@ -26,7 +26,7 @@ $(N)/meshd: $(call obj,control/meshd/main.c) $(N)/libdataplane.a $(LIBS) | $(B)/
 	$(Q)ln -sf ../mesh-shim ../mesh-registry $(@D)/
 
 # A daemon without one feature's folder, and without its row in the table.
-WITHOUT := $(foreach f,follow pools door,$(B)/without-$(f)/meshd)
+WITHOUT := $(foreach f,follow pools door capture,$(B)/without-$(f)/meshd)
 $(WITHOUT): $(B)/without-%/meshd: control/features/table.c $(B)/meshd
 	@echo "  LINK  $@"; mkdir -p $(@D)
 	$(Q)sed 's/\tX($*)//' $< | $(CC) $(filter-out -fhardened,$(ALL_CFLAGS)) -MF /dev/null -xc - -xnone $(ALL_LDFLAGS) $(FAST_LINK) -s -o $@ \

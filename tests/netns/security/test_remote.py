@@ -6,10 +6,12 @@ import re
 import socket
 import subprocess
 import time
+from pathlib import Path
 from typing import Any
 
 import pytest
 
+from captured import Capture, interfaces, packet_sockets
 from dashboard_client import Served
 from forwarded import Forwarder, listener, send_and_end
 from machines import Network, Place
@@ -317,6 +319,28 @@ def test_port_forward_from_a_laptop(far: Any, ssh: dict[str, str], network: Netw
 
 def test_port_forward_needs_the_rights_of_exec(far: Any) -> None:
     assert "may only look" in far.client(MESHCTL, "port-forward", "web", "5432", env=user(far, "guest", "--read-only")(), rc=1).stderr
+
+
+@pytest.mark.parametrize("way", ["ssh", "tls"])
+def test_capture_from_a_laptop(far: Any, ssh: dict[str, str], network: Network, tmp_path: Path, way: str) -> None:
+    """The task is on a worker. TLS goes to the manager that does not lead. Ctrl-C reaches ssh too."""
+    laptop = Place(network, "laptop", "/run/netns/" + far.client("ip", "netns", "identify").stdout.strip())
+    task = Place(network, "web", f"/proc/{far.running('web')[0]['Status']['ContainerStatus']['PID']}/ns/net")
+    env, file = ssh if way == "ssh" else user(far, "anna")(2), tmp_path / "file"
+    capture = Capture(laptop, env, tmp_path, "-w", str(file), "web", "udp port 9").wait_says("capturing web.1.")
+    with task.socket(kind=socket.SOCK_DGRAM) as s:
+        for _ in range(20):
+            s.sendto(bytes(50000), ("127.0.0.1", 9))
+    wait_for(lambda: file.stat().st_size > 20 * 50000, 20, "more packets than the node has credit for")
+    assert capture.stop().endswith("\n20 packets captured, 0 dropped\n")
+    assert len(interfaces(file.read_bytes())[0].packets) == 20
+
+    Capture(laptop, env, tmp_path, "-w", str(file), "web").wait_says("capturing web.1.").process.kill()
+    wait_for(lambda: not packet_sockets(task), 10, "the socket to close")
+
+
+def test_capture_needs_the_rights_of_exec(far: Any) -> None:
+    assert "may only look" in far.client(MESHCTL, "capture", "web", env=user(far, "guest", "--read-only")(), rc=1).stderr
 
 
 def test_a_context_by_ssh(far, ssh):
