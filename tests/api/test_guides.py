@@ -30,6 +30,13 @@ def test_the_example_of_the_readme_runs(lab: Lab, tmp_path: Path) -> None:
 
 
 @pytest.mark.long
+def test_the_examples_of_private_access_run(tmp_path: Path) -> None:
+    """They leave peers and names behind, so they have a lab of their own."""
+    with Lab("p") as lab:
+        run_guide(lab, tmp_path, "private")
+
+
+@pytest.mark.long
 def test_the_example_of_an_egress_address_runs(lab: Lab, tmp_path: Path) -> None:
     address = lab.addr(1).rsplit(".", 1)[0] + ".50"
     try:

@@ -110,7 +110,7 @@ run-tarball: man
 DEB := build/deb/meshd-$(VERSION)
 run-deb: man
 	$(Q)rm -rf build/deb; mkdir -p $(DEB); cp -r $(PACKAGE)/debian $(DEB)
-	$(Q)sed -i 's|@MAINTAINER@|$(MAINTAINER)|; s|@BUILT_USING@|'"$$(dpkg-query -W -f '$${source:Package} (= $${source:Version}), ' busybox-static libjs-codemirror libpcre2-dev libseccomp-dev node-xterm)"'|; s|, $$||' $(DEB)/debian/control
+	$(Q)sed -i 's|@MAINTAINER@|$(MAINTAINER)|; s|@BUILT_USING@|'"$$(dpkg-query -W -f '$${source:Package} (= $${source:Version}), ' busybox-static libgmp-dev libjs-codemirror libpcre2-dev libseccomp-dev nettle-dev node-xterm)"'|; s|, $$||' $(DEB)/debian/control
 	$(Q)printf 'meshd (%s) unstable; urgency=medium\n\n  * Release %s.\n\n -- %s  %s\n' $(VERSION) $(file <VERSION) '$(MAINTAINER)' \
 	  "$$(date -R -r $(B)/version)" >$(DEB)/debian/changelog
 	$(Q)cd $(DEB) && MESH_SOURCE=$(CURDIR) MESH_BUILD=$(abspath $(B)) dpkg-buildpackage $(if $(CROSS),-a $(CROSS)) -b -us -uc >../log 2>&1 || { tail -n 30 ../log; exit 1; }

@@ -185,7 +185,7 @@ def test_each_process_is_as_the_manual_says(scene: Scene, tmp_path: Path) -> Non
             name = Path(f"/proc/{pid}/comm").read_text().strip()
             if name in ("meshd", "mesh-monitor", "mesh-door", "haproxy"):
                 judge.faults.setdefault(name, set()).update(differences(judge.rows[name], pid))
-    expected = set(judge.rows) - {"bzip2", "mesh-acme", "wireguard-go"}  # the first runs as xz does; the others have tests of their own
+    expected = set(judge.rows) - {"bzip2", "mesh-acme", "mesh-vpn", "wireguard-go"}  # the first runs as xz does; the others have tests of their own
     with contextlib.suppress(AssertionError):
         wait_for(lambda: expected <= set(judge.faults), 5)
     assert not (wrong := {name: faults for name, faults in judge.faults.items() if faults}), str(wrong)

@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 import pytest
 
-from machines import DRIVERS, ECHO_PORT, Machine, Network
+from machines import ECHO_PORT, Machine, Network
 from meshlab import SLOW, wait_for
 from vpn import add_peer, behind_nat, values
 
@@ -25,7 +25,7 @@ def await_all(what: str, **checks: Callable[[], object]) -> None:
         print(f"{name} after {what}: {time.monotonic() - began:.1f} s")
 
 
-@pytest.mark.parametrize("driver", DRIVERS)
+@pytest.mark.parametrize("driver", ["ebpf", pytest.param("nft", marks=pytest.mark.long)])
 def test_peers_are_back_after_the_loss_of_any_node(network: Network, driver: str) -> None:
     n1, n2, n3, n4, router, _ = network.lan(4)
     laptop_machine, nas_machine = behind_nat(network, router, "laptop", "nas")
