@@ -87,7 +87,9 @@ static __always_inline int ends_of_tunnel6(struct bpf_tunnel_key *key, __be32 no
 	if (!a)
 		return -1;
 	__builtin_memcpy(key->remote_ipv6, a, sizeof(*a));
-	__builtin_memcpy(key->local_ipv6, (const void *)&config.underlay6, sizeof(*a));
+	/* A memcpy would lose the volatile, and the compiler would write the zeros of config's initializer. */
+	for (int i = 0; i < 4; i++)
+		key->local_ipv6[i] = config.underlay6.w[i];
 	return 0;
 }
 
