@@ -55,7 +55,8 @@ static const struct field fields[] = {
 	{ "ct reply ip saddr", FIELD_CT_REPLY, NFT_CT_SRC_IP, { VALUE_IPV4, 4 } },
 	{ "ct reply ip6 saddr", FIELD_CT_REPLY, NFT_CT_SRC_IP6, { VALUE_IPV6, 16 } },
 	{ "ct reply ip6 daddr", FIELD_CT_REPLY, NFT_CT_DST_IP6, { VALUE_IPV6, 16 } },
-	{ "fib daddr type", FIELD_ROUTE_TYPE, 0, { VALUE_ROUTE_TYPE, 4, true } },
+	{ "fib daddr type", FIELD_ROUTE_TYPE, NFTA_FIB_F_DADDR, { VALUE_ROUTE_TYPE, 4, true } },
+	{ "fib saddr type", FIELD_ROUTE_TYPE, NFTA_FIB_F_SADDR, { VALUE_ROUTE_TYPE, 4, true } },
 };
 
 /* "@nh,OFFSET,BITS": whole bytes of the network header, four at most, or the upper half of one. */

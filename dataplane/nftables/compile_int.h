@@ -62,7 +62,7 @@ enum field_kind { FIELD_PAYLOAD, FIELD_META, FIELD_CT, FIELD_CT_ORIGINAL, FIELD_
 struct field {
 	const char *name; /* NULL: given by its offset */
 	enum field_kind kind;
-	uint32_t key; /* NFT_PAYLOAD_*, NFT_META_* or NFT_CT_* */
+	uint32_t key; /* NFT_PAYLOAD_*, NFT_META_*, NFT_CT_* or NFTA_FIB_F_* */
 	struct value_type type;
 	uint32_t offset;
 	uint8_t protocol; /* the packet must be of this IPPROTO_*; 0: of any */

@@ -102,7 +102,7 @@ static struct nftnl_expr *transfer(struct rule *r, const struct field *f, size_t
 		e = expr(r, "fib");
 		nftnl_expr_set_u32(e, NFTNL_EXPR_FIB_DREG, reg(at));
 		nftnl_expr_set_u32(e, NFTNL_EXPR_FIB_RESULT, NFT_FIB_RESULT_ADDRTYPE);
-		nftnl_expr_set_u32(e, NFTNL_EXPR_FIB_FLAGS, NFTA_FIB_F_DADDR);
+		nftnl_expr_set_u32(e, NFTNL_EXPR_FIB_FLAGS, f->key);
 	} else {
 		e = expr(r, "ct");
 		nftnl_expr_set_u32(e, write ? NFTNL_EXPR_CT_SREG : NFTNL_EXPR_CT_DREG, reg(at));

@@ -14,9 +14,9 @@ MAPS = ["ifaces", "endpoints", "vips", "ports", "host_addrs", "nodes", "subnets"
 SPARE_FILES = 8  # of each kind: a leader, a new version and a node that has had tasks keep a few more
 # A node makes these when it first needs them, and keeps them.
 KEPT = re.compile(r"link \w+(hold|held|fw|fwin|fast)$|route \S+ (lo|\w+(hold|fw|fast))$|chain \w+ asleep$")
-# Every node with the nft driver has these chains, and every other one the WireGuard device. A node that began with the last release gains
-# them by its upgrade.
-NEWER = re.compile(r"chain \w+ (note_answer|note_close|close_flow|end_by_task|end_by_client|keep_apart)$|link meshwg$")
+# Every node with the nft driver has these chains, and every other one the WireGuard device. All have the tunnel's table. A node that began with the
+# last release gains them by its upgrade.
+NEWER = re.compile(r"chain \w+ (note_answer|note_close|close_flow|end_by_task|end_by_client|keep_apart)$|chain \w+_tunnel source$|link meshwg$")
 
 Holdings = Mapping[str, int]
 

@@ -70,8 +70,8 @@ bool fw_names(const struct fw_table *t, const char *out)
 
 bool fw_is_own_table(const char *name, const char *mark)
 {
-	static const char *const ends[] = { "",     "_lb",  "_lb6",  "_fw",  "_fwd",     "_nat",
-		                            "_seg", "_udp", "_addr", "_out", "_private", "_fast" };
+	static const char *const ends[] = { "",     "_lb",   "_lb6", "_fw",      "_fwd",  "_nat",   "_seg",
+		                            "_udp", "_addr", "_out", "_private", "_fast", "_tunnel" };
 	size_t n = strlen(mark);
 	for (size_t i = 0; i < ARRAY_SIZE(ends); i++)
 		if (strncmp(name, mark, n) == 0 && streq(name + n, ends[i]))

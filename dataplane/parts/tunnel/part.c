@@ -6,12 +6,14 @@
 #include "dataplane/netlink/fib.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/node/mtu.h"
+#include "dataplane/parts/tunnel/source_check.h"
 
 struct tunnel_part {
 	struct node *node;
 	uint32_t link_mtu;   /* of the link that has the address; it counts while this node is alone */
 	uint32_t device_mtu; /* as it was last set */
 	bool encrypted;      /* The tasks have the MTU for encrypted pairs. */
+	bool checks_source;  /* The table of source_check.h stands. */
 };
 
 static void follow_task(struct node *node, struct dp_task *t)
@@ -140,11 +142,27 @@ static void on_observe(void *arg, struct dump *l)
 	follow_mtu(self);
 }
 
-static void on_apply(void *arg, struct pass *)
+static void on_apply(void *arg, struct pass *pass)
 {
 	struct tunnel_part *self = arg;
+	struct mesh_err err = { 0 };
 	if (self->node->desired.all_dirty)
 		follow_mtu(self);
+
+	int rc = self->checks_source ? 0 : source_check_apply(self->node, &err);
+	self->checks_source = !rc;
+	if (rc)
+		pass_retry(pass, mesh_err_text(&err, rc));
+}
+
+static const char *on_keep(void *arg, bool ruleset)
+{
+	struct tunnel_part *self = arg;
+	if (!ruleset || !self->checks_source)
+		return NULL;
+
+	self->checks_source = source_check_stands(self->node);
+	return self->checks_source ? NULL : "the tunnel's table";
 }
 
 static void on_remove(void *arg)
@@ -154,6 +172,7 @@ static void on_remove(void *arg)
 	struct kern_links links = { 0 };
 	struct VEC(int) doomed = { 0 };
 
+	source_check_remove(node);
 	int rc = kern_links(node->wire.k, &links);
 	for (size_t i = 0; i < links.len && !rc; i++)
 		if (wire_is_veth(&node->wire, &links.data[i]) ||
@@ -175,5 +194,6 @@ const struct part tunnel_part = {
 	.open = on_open,
 	.observe = on_observe,
 	.apply[BEFORE_PLAN] = on_apply,
+	.keep = on_keep,
 	.remove = on_remove,
 };
