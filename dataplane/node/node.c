@@ -114,6 +114,15 @@ bool node_has_encrypted_network(const struct desired *s)
 	return false;
 }
 
+bool node_has_moved(const struct node *node)
+{
+	const struct dp_node *own = map_get(&node->desired.nodes, node->desired.self.s);
+	struct ip_addr known;
+	if (!own || ip_addr_parse(own->addr, &known, NULL))
+		return false;
+	return memcmp(&known, &node->underlay, sizeof(known)) && memcmp(&known, &node->public_addr, sizeof(known));
+}
+
 bool node_needs_encryption(const struct node *node)
 {
 	return node->pairs.count || node_has_encrypted_network(&node->desired);

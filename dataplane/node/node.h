@@ -109,6 +109,8 @@ static inline bool node_is_underlay6(const struct node *node)
 	return underlay_is_name(&node->self);
 }
 
+/* Does the cluster know this node by another address than it has? Other nodes refuse its packets then. */
+bool node_has_moved(const struct node *node);
 /* Is there an encrypted network, or a service on one that clients reach by any node? */
 bool node_has_encrypted_network(const struct desired *s);
 /* Does a network or a pair of nodes need WireGuard? */

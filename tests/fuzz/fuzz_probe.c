@@ -15,8 +15,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	(void)probe_parse(p, n, &self, &token);
 	(void)probe_parse_arrival(p, n, &self, &arrival);
 
-	struct map steps = { 0 };
-	steps_file_parse((const char *)p, n, &steps);
+	struct map steps = { 0 }, ends = { 0 };
+	steps_file_parse((const char *)p, n, &steps, &ends);
 	map_fini_with(&steps, free);
+	map_fini_with(&ends, free);
 	return 0;
 }

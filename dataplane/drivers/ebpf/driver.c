@@ -25,6 +25,7 @@
 struct ebpf_driver {
 	struct fib *fib;
 	bool ipsec; /* there are IPsec policies: the VXLAN device encapsulates */
+	bool moved; /* node_has_moved(), as the entries of nodes reflect it */
 	struct xdp_uplinks xdp_uplinks;
 	struct stale_watch stale;
 	int64_t unread_at; /* when check_unread() is due */
@@ -59,6 +60,26 @@ static void attach_xdp(struct node *node, int ifindex)
 		xdp_uplinks_attach(&state_of(node)->xdp_uplinks, node->ebpf, ifindex);
 }
 
+/*
+ * After a move nothing leaves in clear until the leader has heard of it, because the setting may have changed meanwhile.
+ * The entries of the earlier address are replaced before the new programs run.
+ */
+static int stop_clear_traffic(struct node *node, struct mesh_err *err)
+{
+	MAP_FOREACH(&node->desired.nodes, e) {
+		const struct dp_node *n = e->value;
+		const struct ebpf_route route = { .send_encrypted = true };
+		struct ip_addr name, addr;
+		if (underlay_parse(n->addr, &name, &addr))
+			continue;
+
+		int rc = ebpf_set_node(node->ebpf, &name, &route, err);
+		if (rc)
+			return rc;
+	}
+	return 0;
+}
+
 static int ebpf_drv_open(struct node *node, struct mesh_err *err)
 {
 	node->driver_state = XNEW(struct ebpf_driver);
@@ -78,6 +99,9 @@ static int ebpf_drv_open(struct node *node, struct mesh_err *err)
 	int rc = fib_open(&state_of(node)->fib, err);
 	if (!rc)
 		rc = ebpf_open(&ec, &node->ebpf, err);
+	state_of(node)->moved = node_has_moved(node);
+	if (!rc && state_of(node)->moved)
+		rc = stop_clear_traffic(node, err);
 	if (!rc)
 		rc = ebpf_attach(node->ebpf, EBPF_VXLAN, (unsigned)node->vxlan_ifindex, err);
 	if (!rc)
@@ -200,7 +224,7 @@ static int set_node(struct node *node, const struct item *i, struct mesh_err *er
 		struct fib_route w = fib_route_to(state_of(node)->fib, &i->addr, &node->underlay);
 		route = (struct ebpf_route){ .ifindex = (unsigned)w.ifindex, .next_hop = w.next_hop, .mtu = w.mtu };
 	}
-	route.send_encrypted = i->step >= PAIR_SENDING;
+	route.send_encrypted = i->step >= PAIR_SENDING || state_of(node)->moved;
 	route.refuse_clear = i->step == PAIR_ENCRYPTED;
 	return ebpf_set_node(node->ebpf, &i->addr, &route, err);
 }
@@ -275,18 +299,23 @@ static bool has_session(struct node *node, const struct dp_task *t, uint32_t wit
 	return false;
 }
 
-static void rerouted(struct node *node)
+static void set_nodes_again(struct node *node)
 {
 	struct mesh_err err = { 0 };
-	check_ipsec(node);
-	xdp_uplinks_check(&state_of(node)->xdp_uplinks, node->ebpf, true);
-	stale_find_gateways(&state_of(node)->stale, node->wire.k);
 	MAP_FOREACH(&node->have.items, e) {
 		const struct item *i = e->value;
 		int rc = i->kind == ITEM_NODE ? set_node(node, i, &err) : 0;
 		if (rc)
 			log_warn("cannot change the way to a node error=%s", mesh_err_text(&err, rc));
 	}
+}
+
+static void rerouted(struct node *node)
+{
+	check_ipsec(node);
+	xdp_uplinks_check(&state_of(node)->xdp_uplinks, node->ebpf, true);
+	stale_find_gateways(&state_of(node)->stale, node->wire.k);
+	set_nodes_again(node);
 }
 
 static int set_vip(struct node *node, const struct item *i, struct mesh_err *err)
@@ -341,6 +370,10 @@ static int set_item(struct node *node, const struct item *i, struct mesh_err *er
 
 static int flush(struct node *node, struct mesh_err *err)
 {
+	if (state_of(node)->moved && !node_has_moved(node)) {
+		state_of(node)->moved = false;
+		set_nodes_again(node);
+	}
 	return ebpf_flush_endpoints(node->ebpf, err);
 }
 

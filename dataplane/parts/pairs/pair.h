@@ -20,8 +20,8 @@
 struct pair_facts {
 	bool needed;
 	bool possible; /* Both nodes have a key. */
-	bool is_new;   /* One has joined under the present setting, so they have no traffic in clear that must go on. */
-	bool yields;   /* This node leaves WireGuard's handshake to the other, since two that cross both fail. */
+	bool is_new; /* One has just moved, or has joined under the present setting: no traffic in clear must go on. */
+	bool yields; /* This node leaves WireGuard's handshake to the other, since two that cross both fail. */
 };
 
 struct pair {

@@ -8,6 +8,7 @@
 #include "base/os/log.h"
 #include "bpf/abi.h"
 #include "dataplane/parts/nat/part.h"
+#include "dataplane/parts/pairs/ends.h"
 #include "dataplane/parts/pairs/pair.h"
 #include "dataplane/parts/pairs/steps_file.h"
 #include "dataplane/probe/probe.h"
@@ -28,6 +29,7 @@ struct pairs_part {
 	char *path;
 	struct map others;   /* node id -> struct other */
 	struct map by_token; /* the text of a token -> struct other */
+	struct map ends;     /* as in ends.h, of the state that the steps were decided for */
 	uint32_t turn;       /* as in dp_node */
 	struct prober *prober;
 	int vxlan_ifindex; /* that the prober reads */
@@ -75,15 +77,31 @@ static void forget_removed(struct pairs_part *self)
 	}
 }
 
+static struct pair_end end_of(const struct dp_node *n)
+{
+	return (struct pair_end){ n->addr, n->prefix };
+}
+
+/* A node knows of its own move before the leader does. The result may point into text. */
+static struct pair_end own_end(const struct node *node, const struct dp_node *own, char text[IP_ADDR_TEXT_MAX])
+{
+	if (!node_has_moved(node))
+		return end_of(own);
+
+	const struct ip_addr *addr = ip_addr_is_none(&node->public_addr) ? &node->underlay : &node->public_addr;
+	return pair_end_of(ip_addr_format(addr, text), &node->host.addrs);
+}
+
 /* Reads the cluster's state. Returns false while that has no setting, and all steps stay as they are. */
-static bool learn(struct pairs_part *self)
+static bool learn(struct pairs_part *self, const struct dp_node *own)
 {
 	const struct node *node = self->node;
-	const struct dp_node *own = map_get(&node->desired.nodes, node->desired.self.s);
+	char text[IP_ADDR_TEXT_MAX];
 	int64_t now = clock_mono_ns();
-	if (!own || own->encrypt == DP_ENCRYPT_UNKNOWN)
+	if (own->encrypt == DP_ENCRYPT_UNKNOWN)
 		return false;
 
+	const struct pair_end here = own_end(node, own, text), was_here = ends_get(&self->ends, own->id.s, end_of(own));
 	self->turn = own->encrypt_turn;
 	forget_removed(self);
 	MAP_FOREACH(&node->desired.nodes, e) {
@@ -92,17 +110,33 @@ static bool learn(struct pairs_part *self)
 		if (n == own || ip_addr_parse(n->addr, &addr, NULL))
 			continue;
 
-		const struct pair_end here = { own->addr, own->prefix }, there = { n->addr, n->prefix };
-		const struct pair_facts facts = { .needed = pair_needs_encryption(own->encrypt, here, there),
+		const struct pair_end ends[] = { here, end_of(n) };
+		const struct pair_end before[] = { was_here, ends_get(&self->ends, n->id.s, end_of(n)) };
+		bool has_joined = own->joined_turn == self->turn || n->joined_turn == self->turn;
+		const struct pair_facts facts = { .needed = pair_needs_encryption(own->encrypt, ends[0], ends[1]),
 			                          .possible = node->encrypts && n->wireguard.n,
-			                          .is_new = own->joined_turn == self->turn ||
-			                                    n->joined_turn == self->turn,
+			                          .is_new = has_joined || ends_have_moved(own->encrypt, before, ends),
 			                          .yields = strcmp(own->id.s, n->id.s) > 0 };
 		struct other *o = other_of(self, &n->id);
 		o->addr = addr;
 		pair_learn(&o->pair, facts, now);
 	}
 	return true;
+}
+
+/* This node's own address is the one that the cluster knows, because a setting that it has missed comes with the new one. */
+static void note_ends(struct pairs_part *self)
+{
+	const struct map *nodes = &self->node->desired.nodes;
+
+	MAP_FOREACH(&self->ends, e) {
+		if (map_has(nodes, e->key))
+			continue;
+		free(map_del(&self->ends, e->key));
+		self->unsaved = true;
+	}
+	MAP_FOREACH(nodes, e)
+		self->unsaved |= ends_note(&self->ends, e->key, end_of(e->value));
 }
 
 /* ---- what others see ------------------------------------------------------------------------------ */
@@ -148,7 +182,7 @@ static void save(struct pairs_part *self, struct pass *pass)
 	CLEAN_BUF struct buf text = { 0 };
 	struct mesh_err err = { 0 };
 
-	steps_file_format(&self->node->pairs, &text);
+	steps_file_format(&self->node->pairs, &self->ends, &text);
 	int rc = fs_write(self->path, buf_str(&text), text.len, 0600, FS_SYNC, &err);
 	self->unsaved = rc != 0;
 	if (rc)
@@ -257,7 +291,7 @@ static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
 	int rc = fs_read(self->path, STEPS_FILE_MAX, &text, err);
 	if (rc)
 		return rc == -ENOENT ? 0 : rc;
-	steps_file_parse(buf_str(&text), text.len, &self->node->pairs);
+	steps_file_parse(buf_str(&text), text.len, &self->node->pairs, &self->ends);
 	return 0;
 }
 
@@ -265,11 +299,15 @@ static void on_apply(void *arg, struct pass *pass)
 {
 	struct pairs_part *self = arg;
 	struct desired *desired = &self->node->desired;
+	const struct dp_node *own = map_get(&desired->nodes, desired->self.s);
 
-	if ((desired->all_dirty || desired->secret_dirty) && learn(self)) {
-		if (publish(self))
-			desired->all_dirty = self->unsaved = true;
-		self->at = clock_mono_ns();
+	if (own && (desired->all_dirty || desired->secret_dirty)) {
+		if (learn(self, own)) {
+			if (publish(self))
+				desired->all_dirty = self->unsaved = true;
+			self->at = clock_mono_ns();
+		}
+		note_ends(self);
 	}
 	if (self->unsaved)
 		save(self, pass);
@@ -306,6 +344,7 @@ static void on_close(void *arg)
 	prober_close(self->prober);
 	map_fini(&self->by_token);
 	map_fini_with(&self->others, free);
+	map_fini_with(&self->ends, free);
 	map_fini_with(&self->node->pairs, free);
 	free(self->path);
 }

@@ -85,10 +85,8 @@ static int find_underlay(struct node *node, struct mesh_err *err)
 static void check_self(const struct node *node, struct str_list *problems)
 {
 	const struct dp_node *n = map_get(&node->desired.nodes, node->desired.self.s);
-	struct ip_addr ip;
 	char text[160], own[IP_ADDR_TEXT_MAX];
-	if (!n || ip_addr_parse(n->addr, &ip, NULL) != 0 || memcmp(&ip, &node->underlay, sizeof(ip)) == 0 ||
-	    memcmp(&ip, &node->public_addr, sizeof(ip)) == 0)
+	if (!node_has_moved(node))
 		return;
 
 	snprintf(text, sizeof(text), "the cluster knows this node as %s, it sends from %s: set the data path address",

@@ -2,6 +2,7 @@
 /* Which pairs of nodes encrypt, and two nodes that follow the setting in virtual time. */
 #include "base/core/id.h"
 #include "bpf/abi.h"
+#include "dataplane/parts/pairs/ends.h"
 #include "dataplane/parts/pairs/pair.h"
 #include "dataplane/parts/pairs/steps_file.h"
 #include "tests/support/test.h"
@@ -253,12 +254,59 @@ static void the_file_keeps_the_steps(void **)
 {
 	static const char text[] = "one 3\nnone 0\nhigh 4\n 1\n\nmuch-too-long-for-the-id-of-a-node 2\ntwo 1\ncut 3";
 	CLEAN_BUF struct buf again = { 0 };
-	struct map steps = { 0 };
+	struct map steps = { 0 }, ends = { 0 };
 
-	steps_file_parse(text, strlen(text), &steps);
-	steps_file_format(&steps, &again);
+	steps_file_parse(text, strlen(text), &steps, &ends);
+	steps_file_format(&steps, &ends, &again);
 	assert_string_equal(buf_str(&again), "one 3\ntwo 1\n");
 	map_fini_with(&steps, free);
+}
+
+static void the_file_keeps_the_addresses(void **)
+{
+	static const char text[] = "one 3\none 10.0.0.1 24\ntwo 2001:db8::2 0\nbad 10.0.0 24\nwide 10.0.0.3 129\n"
+				   "short 10.0.0.4\nmore 10.0.0.5 24 1\nempty 10.0.0.6 \ncut 10.0.0.7 2";
+	const struct pair_end unknown = { "192.0.2.1", 24 };
+	CLEAN_BUF struct buf again = { 0 };
+	struct map steps = { 0 }, ends = { 0 };
+
+	steps_file_parse(text, strlen(text), &steps, &ends);
+	steps_file_format(&steps, &ends, &again);
+	assert_string_equal(buf_str(&again), "one 3\none 10.0.0.1 24\ntwo 2001:db8::2 0\n");
+	assert_string_equal(ends_get(&ends, "one", unknown).addr, "10.0.0.1");
+	assert_string_equal(ends_get(&ends, "cut", unknown).addr, unknown.addr);
+
+	assert_false(ends_note(&ends, "two", (struct pair_end){ "2001:db8:0::2", 0 }));
+	assert_true(ends_note(&ends, "two", (struct pair_end){ "2001:db8::2", 64 }));
+	assert_true(ends_note(&ends, "one", (struct pair_end){ "10.0.0.9", 24 }));
+	map_fini_with(&steps, free);
+	map_fini_with(&ends, free);
+}
+
+static void a_move_is_told_from_a_change_of_the_setting(void **)
+{
+	static const struct {
+		enum dp_encrypt setting;
+		struct pair_end was, now;
+		bool moved;
+	} rows[] = {
+		{ DP_ENCRYPT_AUTO, { "192.0.2.2", 24 }, { "203.0.113.2", 24 }, true },
+		{ DP_ENCRYPT_AUTO, { "192.0.2.2", 24 }, { "192.0.2.2", 32 }, true },
+		{ DP_ENCRYPT_AUTO, { "198.51.100.2", 24 }, { "203.0.113.2", 24 }, true },
+		{ DP_ENCRYPT_ALWAYS, { "192.0.2.2", 24 }, { "203.0.113.2", 24 }, true },
+		{ DP_ENCRYPT_AUTO, { "203.0.113.2", 24 }, { "203.0.113.2", 24 }, false },
+		{ DP_ENCRYPT_ALWAYS, { "192.0.2.2", 24 }, { "192.0.2.2", 24 }, false },
+		/* A leader of 0.5.0 sends no prefix. */
+		{ DP_ENCRYPT_AUTO, { "203.0.113.2", 0 }, { "203.0.113.2", 24 }, false },
+		{ DP_ENCRYPT_ALWAYS, { "192.0.2.2", 0 }, { "192.0.2.2", 24 }, false },
+	};
+	const struct pair_end stays = { "192.0.2.1", 24 };
+
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		const struct pair_end was[] = { stays, rows[i].was, stays }, now[] = { stays, rows[i].now, stays };
+		assert_int_equal(ends_have_moved(rows[i].setting, was, now), rows[i].moved);
+		assert_int_equal(ends_have_moved(rows[i].setting, was + 1, now + 1), rows[i].moved);
+	}
 }
 
 int main(void)
@@ -272,6 +320,8 @@ int main(void)
 		cmocka_unit_test(a_pair_never_falls_back),
 		cmocka_unit_test(an_answer_in_clear_proves_nothing),
 		cmocka_unit_test(the_file_keeps_the_steps),
+		cmocka_unit_test(the_file_keeps_the_addresses),
+		cmocka_unit_test(a_move_is_told_from_a_change_of_the_setting),
 	};
 	return cmocka_run_group_tests_name("pairs", tests, NULL, NULL);
 }
