@@ -373,6 +373,16 @@ bool doctor_is_encrypted(const struct doctor_node *d, const struct doctor_node *
 	return pair_needs_encryption(d->setting, d->end, to->end) && !is_reported(d, to, DP_PAIR_IN_CLEAR);
 }
 
+const struct doctor_node *doctor_old_end(const struct doctor_node *d, const struct doctor_node *to)
+{
+	if (d->lacks_pairs == to->lacks_pairs)
+		return NULL;
+
+	const struct doctor_node *old = d->lacks_pairs ? d : to;
+	const struct doctor_node *other = d->lacks_pairs ? to : d;
+	return doctor_is_encrypted(other, old) && !lists(other, old, DP_PAIR_CHANGING) ? old : NULL;
+}
+
 bool doctor_lacks_path(const struct doctor_node *d, const struct doctor_node *to)
 {
 	return strs_has(&d->pathless, to->id.s) || strs_has(&to->pathless, d->id.s);
@@ -391,6 +401,13 @@ static void tunnel_way(struct survey *sv, const struct doctor_node *d, const str
 	}
 	if (is_reported(d, to, DP_PAIR_SILENT))
 		return;
+	const struct doctor_node *old = doctor_old_end(d, to);
+	if (old) {
+		ADD_FOR_TWO(sv, FINDING_ERROR, FOUND_ENCRYPT, d, to, DOCTOR_OLD_END_MEND,
+		            "tasks of the two cannot talk: their traffic is encrypted, and " DOCTOR_OLD_END_TEXT,
+		            old->hostname);
+		return;
+	}
 	if (doctor_is_encrypted(d, to)) {
 		closed_port(sv, FOUND_ENCRYPT, d, to, sv->port + DOCTOR_WIREGUARD_PORT, "tasks of the two cannot talk");
 		return;
@@ -411,7 +428,7 @@ static void secret_way(struct survey *sv, const struct doctor_node *d, const str
 	const struct doctor_peer *back = doctor_peer_of(to, &d->id);
 	if (d > to || !back || !streq(p->encryption, DOCTOR_WAY_SILENT) || !streq(back->encryption, DOCTOR_WAY_SILENT))
 		return;
-	if (is_reported(d, to, DP_PAIR_IN_CLEAR) || is_reported(d, to, DP_PAIR_SILENT))
+	if (is_reported(d, to, DP_PAIR_IN_CLEAR) || is_reported(d, to, DP_PAIR_SILENT) || doctor_old_end(d, to))
 		return;
 
 	/* The probes of a pair that is still switching go in clear, so they pass. */

@@ -17,6 +17,10 @@
 #define DOCTOR_WAY_OK "ok"
 #define DOCTOR_WAY_SILENT "no answer"
 
+#define DOCTOR_WAY_OUT "or give up the encryption: meshctl swarm update --encrypt=never"
+#define DOCTOR_OLD_END_TEXT "%s runs meshd 0.5.0, which sends in clear" /* of doctor_old_end() */
+#define DOCTOR_OLD_END_MEND "upgrade that node; " DOCTOR_WAY_OUT
+
 /* The connection from a node to another one. */
 struct doctor_peer {
 	node_id node;
@@ -79,6 +83,7 @@ struct doctor_node {
 	const char
 		*seen_at; /* the source of its connection, if that is no address that it has or advertises; else NULL */
 	enum dp_encrypt setting; /* It is unknown if the node has no present report of its pairs. */
+	bool lacks_pairs;        /* Its release cannot encrypt all traffic with a node. */
 	struct pair_end end;
 	struct dp_pairs pairs;
 };
@@ -88,6 +93,8 @@ void doctor_find(const struct doctor_node *nodes, size_t n, uint32_t port, struc
 
 /* Does the traffic of the two need only WireGuard's port? Their probes then take that way, too. */
 bool doctor_is_encrypted(const struct doctor_node *d, const struct doctor_node *to);
+/* Returns the one of the two that runs 0.5.0 although the other takes only encrypted packets from it, or NULL. */
+const struct doctor_node *doctor_old_end(const struct doctor_node *d, const struct doctor_node *to);
 /* Is one of the two behind NAT, and has no path to the other? */
 bool doctor_lacks_path(const struct doctor_node *d, const struct doctor_node *to);
 /* What d reports of its way to another node; NULL: nothing. */

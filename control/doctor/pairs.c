@@ -8,7 +8,6 @@
 #include "control/model/nodes/replace.h"
 
 #define NAMES_SHOWN 5
-#define WAY_OUT "or give up the encryption: meshctl swarm update --encrypt=never"
 
 /* ---- what nodes have reported ---- */
 
@@ -74,7 +73,7 @@ uint32_t pairs_port(const struct store *s, const struct md_node *a, const struct
 
 enum obstacle { OBSTACLE_NONE, OBSTACLE_UNABLE, OBSTACLE_OLD, OBSTACLE_STOPPED };
 
-static bool is_old(const struct md_node *n)
+bool pairs_is_old(const struct md_node *n)
 {
 	return n->description.level && n->description.level < MD_LEVEL_WITH_PAIRS;
 }
@@ -86,7 +85,7 @@ static enum obstacle obstacle_of(const struct md_node *n, enum dp_pair_state sta
 		return OBSTACLE_STOPPED;
 	if (state == DP_PAIR_STILL_ENCRYPTED)
 		return OBSTACLE_NONE;
-	if (is_old(n))
+	if (pairs_is_old(n))
 		return OBSTACLE_OLD;
 	return sched_cannot_encrypt(n) ? OBSTACLE_UNABLE : OBSTACLE_NONE;
 }
@@ -141,7 +140,7 @@ static void add_unreported(struct tally *t)
 {
 	struct VEC(const struct md_node *) old = { 0 };
 	STORE_EACH(t->s, STORE_NODE, struct md_node, n)
-		if (is_old(n) && has_traffic(n) && has_address(n))
+		if (pairs_is_old(n) && has_traffic(n) && has_address(n))
 			vec_push(&old, n);
 
 	for (size_t i = 1; i < old.len; i++)
@@ -322,7 +321,7 @@ struct finding *pair_fault_tell(const struct store *s, const struct pair_fault *
 	put_traffic(&text, f);
 	put_cause(&text, &mend, s, f);
 	if (!is_note)
-		buf_puts(&mend, "; " WAY_OUT);
+		buf_puts(&mend, "; " DOCTOR_WAY_OUT);
 
 	/* A pair belongs to the node whose name comes first, as do the other findings about its way. */
 	const struct md_node *node = f->node, *peer = f->peers.data[0];

@@ -14,6 +14,8 @@
 const struct dp_pairs *pairs_report(const struct store *s, const struct md_node *n);
 /* Returns the other node of a listed pair, or NULL if it is gone, down or still joining. */
 const struct md_node *pairs_peer(const struct store *s, const struct dp_pair_status *p);
+/* Does the node run a release that cannot encrypt a pair? */
+bool pairs_is_old(const struct md_node *n);
 /* Should some pair be encrypted? While a manager runs 0.5.0, the answer is that of auto. */
 bool pairs_any_needed(const struct store *s);
 /* Returns the UDP port that the traffic between two nodes needs. */

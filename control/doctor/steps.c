@@ -212,6 +212,12 @@ static void name_tunnel(const struct inquiry *q, const struct doctor_node *d, co
 	char what[32];
 	const struct doctor_node *first = d < to ? d : to, *second = d < to ? to : d;
 	buf_printf(&s->text, "in the tunnel between %s and %s", first->hostname, second->hostname);
+	const struct doctor_node *old = doctor_old_end(d, to);
+	if (old) {
+		buf_printf(&s->text, ", which is encrypted: " DOCTOR_OLD_END_TEXT, old->hostname);
+		s->mend = DOCTOR_OLD_END_MEND;
+		return;
+	}
 	if (doctor_is_encrypted(d, to) && !doctor_lacks_path(d, to)) {
 		snprintf(what, sizeof(what), "UDP port %u", q->tunnel_port + DOCTOR_WIREGUARD_PORT);
 		buf_printf(&s->text, ", which is encrypted and needs %s", what);
@@ -234,7 +240,7 @@ static bool between_tasks(const struct inquiry *q, const struct doctor_attempt *
 	if (a->kind != DOCTOR_TASKS && a->kind != DOCTOR_BACKEND)
 		return false;
 	const struct doctor_peer *p = doctor_peer_of(from, &to->id);
-	if (p && streq(p->encryption, DOCTOR_WAY_SILENT)) {
+	if (p && streq(p->encryption, DOCTOR_WAY_SILENT) && !doctor_old_end(from, to)) {
 		buf_printf(&s->text, "between %s and %s, which have not agreed on a key", from->hostname, to->hostname);
 		s->mend = "see the finding 'encrypt' of the two";
 	} else if (from != to && a->end == DOCTOR_SILENT && !streq(tunnel_of(from, to), DOCTOR_WAY_OK)) {

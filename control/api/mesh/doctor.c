@@ -110,6 +110,7 @@ static void read_pairs(struct visit *v, const struct store *s)
 		const struct md_node *n = store_get(s, STORE_NODE, d->id.s);
 		const struct dp_pairs *report = n ? pairs_report(s, n) : NULL;
 		d->setting = report ? md_encrypt_setting(store_cluster(s)) : DP_ENCRYPT_UNKNOWN;
+		d->lacks_pairs = n && pairs_is_old(n);
 		sch_replace(&dp_pairs_schema, &d->pairs, report ?: &none);
 	}
 }

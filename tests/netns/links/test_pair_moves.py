@@ -13,7 +13,8 @@ from dataclasses import dataclass
 import pytest
 
 from machines import Cluster, Machine, Network, Task
-from meshlab import wait_for
+from meshlab import MESHD, wait_for
+from released import built
 from tap import WIREGUARD_PORT, Tap
 
 MARKER = b"password=k7Qm2"
@@ -35,7 +36,8 @@ IPV6 = Addresses("2001:db8:1::11", "2001:db8:1::12", "2001:db8:2::12", "2001:db8
 class Site:
     """Both nodes have joined under an earlier setting, and need no encryption under the present one."""
 
-    def __init__(self, network: Network, at: Addresses, driver: str = "ebpf", setting: str = "auto") -> None:
+    def __init__(self, network: Network, at: Addresses, driver: str = "ebpf", setting: str = "auto", program: str = MESHD) -> None:
+        """driver and program are those of n2."""
         self.at = at
         self.n1, self.n2 = network.machine("n1"), network.machine("n2")
         self.router, self.switch = network.router("router"), network.switch("switch")
@@ -46,6 +48,7 @@ class Site:
             network.plug(node, "eth0", f"198.51.100.{host}/24 2001:db8:1::{host}/64", self.switch)
             node.gateway("198.51.100.1", "2001:db8:1::1")
 
+        self.n2.program = program
         self.n2.start(driver=driver, wait=False)
         self.cluster: Cluster = network.cluster({self.n1: at.n1, self.n2: at.n2}, encrypt="never")
         self.cluster.overlay("net")
@@ -185,3 +188,37 @@ def test_a_node_that_cannot_encrypt_is_cut_off_by_its_move(network: Network, at:
         site.assert_nothing_shown("after the move")
         site.n1.meshctl("swarm", "update", "--encrypt=never")
         site.here.wait_answer(site.far.address("net"), 8000)
+
+
+@pytest.mark.long
+def test_a_worker_that_is_upgraded_and_moves_and_goes_back(network: Network) -> None:
+    try:
+        released = str(built() / "meshd")
+    except LookupError as e:
+        pytest.skip(str(e))
+    site = Site(network, IPV4, program=released)
+    site.close("wireguard", f"udp dport {WIREGUARD_PORT}")
+
+    with site.talking():
+        site.n2.stop()
+        site.move()
+        site.n2.program = MESHD
+        site.n2.start()
+        site.wait_known()
+        site.wait_sent(site.n2, "after the upgrade")
+        site.open("wireguard")
+        site.here.wait_answer(site.far.address("net"), 8000)
+    site.assert_nothing_shown("until the tasks reach each other")
+
+    def connections() -> list[dict[str, str]]:
+        found = site.n1.get("/_mesh/doctor")["Findings"]
+        assert "UDP port" not in str(found) and "/udp" not in str(found), found
+        return [f for f in found if "It ends in the tunnel" in f["Text"]]
+
+    site.n2.stop()
+    site.n2.program = released
+    site.n2.start()
+    for finding in wait_for(connections, 60, "the doctor to tell of the connections"):
+        assert "n2 runs meshd 0.5.0" in finding["Text"] and "--encrypt=never" in str(finding)
+    site.n1.meshctl("swarm", "update", "--encrypt=never", rc=None)
+    site.here.wait_answer(site.far.address("net"), 8000)

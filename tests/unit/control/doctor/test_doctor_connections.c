@@ -372,6 +372,37 @@ static void tunnels(void **)
 	expect(2, "It ends on n1 or n2, whose tunnel works");
 }
 
+/* Neither before nor after the other node has reported the silence is a port blamed. */
+static void a_node_that_has_gone_back(void **)
+{
+	struct findings all = { 0 };
+	make_plan(0);
+	end_as(DOCTOR_SILENT, DOCTOR_TASKS, "");
+	nodes[0].setting = DP_ENCRYPT_ALWAYS;
+	nodes[1].lacks_pairs = true;
+	for (size_t i = 0; i < 2; i++)
+		*LIST_ADD(&nodes[i].report.peers) = (struct doctor_peer){ .node = nodes[1 - i].id,
+			                                                  .tunnel = xstrdup(DOCTOR_WAY_SILENT),
+			                                                  .encryption = xstrdup(DOCTOR_WAY_SILENT) };
+	expect(1, "which is encrypted: n2 runs meshd 0.5.0, which sends in clear. 1 more ends there");
+
+	doctor_find(nodes, ARRAY_SIZE(nodes), 4789, &all);
+	size_t told = 0;
+	LIST_EACH(&all, const struct finding, f) {
+		assert_null(strstr(f->text, "UDP port"));
+		told += strstr(f->text, "n2 runs meshd 0.5.0") && strstr(f->mend, "--encrypt=never");
+	}
+	assert_int_equal(told, 1);
+	findings_fini(&all);
+
+	struct dp_pair_status *status = LIST_ADD(&nodes[0].pairs.listed);
+	*status = (struct dp_pair_status){ nodes[1].id, DP_PAIR_SILENT };
+	expect(1, "n2 runs meshd 0.5.0");
+	status->state = DP_PAIR_IN_CLEAR;
+	assert_null(doctor_old_end(&nodes[0], &nodes[1]));
+	sch_clear(&dp_pairs_schema, &nodes[0].pairs);
+}
+
 static void virtual_ips(void **)
 {
 	struct md_vip *vip = LIST_ADD(&((struct md_service *)edit(STORE_SERVICE, 's', 1))->endpoint.vips);
@@ -469,6 +500,7 @@ int main(void)
 		TEST(firewalls),
 		TEST(drops_of_that_connection_alone),
 		TEST(tunnels),
+		TEST(a_node_that_has_gone_back),
 		TEST(virtual_ips),
 		TEST(silent_nodes),
 		TEST(one_service_with_a_name),
