@@ -29,7 +29,7 @@ API = ["http/", "access/", "common/", "swarm/", "mesh/", "engine/", "images/", "
 BELOW_API = ["base/", "control/effects/post.h", "control/rpc/ask.h", "control/model/", "control/manager/", "control/findings/", "control/process/", "control/blocking/", "control/loop/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h"]
 
 # What each feature needs of the others. None includes the daemon, and nothing includes follow, pools or the door.
-FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": [], "balance": [], "bench": [], "capture": [], "door": ["control/helpers/httpd/messages.h"], "images": [],
+FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": [], "balance": [], "bench": [], "capture": [], "vpn": [], "door": ["control/helpers/httpd/messages.h"], "images": [],
                                   "policy": [], "backups": [], "bandwidth": [], "follow": [], "near": [], "ready": [], "stateful": [], "notices": [], "timeout": [], "reboots": [], "releases": [], "splits": [], "usage": [], "volumes": ["control/helpers/shared/fence.h"],
                                   "pools": ["control/features/autoscale/autoscaler.h", "control/features/volumes/feature.h", "control/features/volumes/moves/loss.h"]}
 BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
@@ -38,7 +38,7 @@ BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
 # What the static mesh-shim has.
 SHIM_FOLDERS = ["control/helpers", "control/features/bench/helpers", "control/features/door/helpers", "control/features/volumes/helpers"]
 SHIM = ["base/core/cause.h", "base/text/tar.h", "base/os/channel.h", "base/os/confine.h", "base/os/confined.h", "base/os/clock.h", "base/os/io.h", "base/os/sandbox_root.h", "base/os/syscalls.h", "base/spec/shipped.h", "base/text/utf8.h", "dataplane/state/proxy_fds.h", "dataplane/probe/probe.h",
-        "dataplane/parts/dns/opener/main.h", "dataplane/parts/dns/resolver/main.h", "dataplane/parts/wireguard/launch.h",
+        "dataplane/parts/dns/opener/main.h", "dataplane/parts/dns/resolver/main.h", "dataplane/parts/gateway/launch.h", "dataplane/parts/wireguard/launch.h",
         "control/features/door/haproxy/layout.h", *SHIM_FOLDERS]
 
 # Only the programs include programs.
@@ -52,7 +52,7 @@ PART_HEADERS = ["dataplane/parts/part.h", *(f"dataplane/parts/{name}/part.h" for
 PARTS_MORE = {"addresses": ["parts/nat/hello.h"], "egress": ["drivers/nft/rules.h"], "fastpath": ["drivers/nft/fast.h"],
               "firewall": ["parts/nat/hello.h"], "refusals": ["drivers/ebpf/refusals.h"], "grants": ["drivers/ebpf/grants.h"],
               "outcomes": ["drivers/ebpf/handshakes.h"], "segments": ["drivers/ebpf/tasks.h"], "shortcut": ["drivers/ebpf/shortcuts.h"],
-              "uplinks": ["drivers/ebpf/chain.h"]}
+              "gateway": ["parts/wireguard/control.h"], "uplinks": ["drivers/ebpf/chain.h"]}
 
 
 def below(layer: str) -> list[str]:

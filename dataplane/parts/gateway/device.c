@@ -61,16 +61,14 @@ static int set_key(struct device *d, const struct dp_gateway *g, const struct by
 }
 
 /* A process that is started anew has no peers. */
-static int start(struct device *d, struct kern *k)
+static void repair(struct device *d)
 {
 	const struct wg_process *p = d->control.process;
 	pid_t before = p ? p->pid : 0;
 
 	wg_control_repair(&d->control, &(struct wg_peers){ 0 });
-	int rc = wg_control_up(&d->control, k);
 	if (p && p->pid != before)
 		map_fini(&d->given);
-	return rc;
 }
 
 static int open_with(struct device *d, const struct node *node, struct kern *k, const struct dp_gateway *g,
@@ -84,14 +82,17 @@ static int open_with(struct device *d, const struct node *node, struct kern *k, 
 	}
 
 	d->is_open = true;
+	repair(d);
 	rc = set_key(d, g, private_key, err);
 	if (rc)
 		return rc;
+
+	repair(d); /* wireguard-go is restarted for another key. */
 	rc = ip_addr_parse(PEER_RESOLVER, &resolver, NULL);
 	if (!rc)
 		rc = kern_addr_set(k, d->control.ifindex, &resolver, 32);
 	if (!rc)
-		rc = start(d, k);
+		rc = wg_control_up(&d->control, k);
 	return rc ? mesh_fail(err, rc, "starting the WireGuard device %s", d->name) : 0;
 }
 

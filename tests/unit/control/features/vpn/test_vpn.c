@@ -107,6 +107,7 @@ static bool gets_gateway(const char *node)
 static void tell_of(const char *node, struct md_absence is)
 {
 	orch_absent(w.b, world_node(&w, node)->meta.id, &is, w.now);
+	(void)world_step(&w);
 	world_settle(&w);
 }
 
