@@ -19,7 +19,7 @@ MESHD_SRC   := control/meshd/main.c $(CONTROL_SRC) $(DP_SRC) $(BASE_SRC)
 REGISTRY_SRC := $(wildcard control/helpers/registry/*.c)
 PROBER_SRC  := dataplane/probe/prober.c dataplane/probe/packet.c base/net/ip_addr.c base/net/underlay.c base/core/buf.c base/core/map.c base/core/mem.c
 RESOLVER_SRC := $(wildcard dataplane/parts/dns/resolver/*.c dataplane/parts/dns/opener/*.c) \
-                $(patsubst %,dataplane/parts/dns/%.c,asked cache chain dns messages tally targets unknown upstream zone) base/core/id.c
+                $(patsubst %,dataplane/parts/dns/%.c,asked cache chain dns messages table tally targets unknown upstream zone) base/core/id.c
 SHIM_SRC    := $(filter-out control/helpers/registry/%,$(HELPER_SRC)) base/os/clock.c base/core/err.c base/os/io.c base/os/sandbox_root.c base/text/tar.c base/text/utf8.c \
                base/os/channel.c base/os/confine.c base/net/http.c base/core/schema.c $(PROBER_SRC) $(RESOLVER_SRC)
 CLI_SRC     := $(call under,cli,*.c)

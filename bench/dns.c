@@ -4,7 +4,7 @@
  * in flight from the other CPU. Measures queries a second, the server's CPU time for each, and p50 and p99 of the
  * answers. Then it asks for all 10000 names at once, from 100 sockets, before it reads any answer, and counts how many
  * come and how long that takes. Everything runs in a network namespace of its own. Servers that are not installed are
- * left out.
+ * left out. Only the resolver is asked for the services' names below .internal.
  *
  * The resolver and unbound also forward questions for names that are always new, to two servers on the client's CPU. Then
  * each is started afresh, the first of those servers hangs, and 101 lookups are timed one after the other.
@@ -45,9 +45,9 @@
 #define BEFORE_DEATH 100
 #define AFTER_DEATH 10 /* lookups after the first one */
 
-enum question { SERVICE, TASK_LIST, MISS, FORWARDED, QUESTION_MAX };
-static const char *const question_names[] = { "service name", "tasks.<service>, 5 addresses", "unknown name",
-	                                      "forwarded name" };
+enum question { SERVICE, INTERNAL, TASK_LIST, MISS, FORWARDED, QUESTION_MAX };
+static const char *const question_names[] = { "service name", "<service>.internal", "tasks.<service>, 5 addresses",
+	                                      "unknown name", "forwarded name" };
 
 struct server {
 	const char *name, *addr, *path;
@@ -331,6 +331,8 @@ static size_t question(uint8_t *m, uint16_t id, enum question q, uint32_t i)
 		snprintf(name, sizeof(name), "f%u.out.example", forwarded++);
 	else if (q == SERVICE)
 		snprintf(name, sizeof(name), "s%u.blue", i % NAMES);
+	else if (q == INTERNAL)
+		snprintf(name, sizeof(name), "s%u.internal", i % NAMES);
 	else if (q == TASK_LIST)
 		snprintf(name, sizeof(name), "tasks.s%u.blue", i % TASK_NAMES);
 	else
@@ -367,13 +369,13 @@ static void wrong(const struct server *s, enum question q, const uint8_t *m)
 
 static bool takes(const struct server *s, enum question q)
 {
-	return s->pid > 0 && (q != FORWARDED || s->forwarder);
+	return s->pid > 0 && (q != FORWARDED || s->forwarder) && (q != INTERNAL || !s->path);
 }
 
 static void ask(struct server *s, enum question q, int r)
 {
 	static double sent[65536], took[QUERIES];
-	static const int records[] = { 1, TASKS, 0, 1 };
+	static const int records[] = { 1, 1, TASKS, 0, 1 };
 	uint8_t m[1024];
 	uint32_t out = 0, in = 0;
 	int fd = connected(q == FORWARDED ? s->forwarder : s->addr);

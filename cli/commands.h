@@ -7,7 +7,7 @@
 extern const struct command cmd_address, cmd_ban, cmd_certificate, cmd_lab, cmd_service, cmd_node, cmd_swarm,
 	cmd_network, cmd_secret, cmd_config, cmd_container, cmd_image, cmd_machine, cmd_policy, cmd_route, cmd_stack,
 	cmd_system, cmd_user, cmd_volume, cmd_vpn;
-extern const struct command cmd_backup;
+extern const struct command cmd_backup, cmd_dns;
 extern const struct command cmd_capture;
 extern const struct command cmd_dial_stdio; /* of cmd_system */
 extern const struct command cmd_completion, cmd_cp, cmd_dashboard, cmd_doctor, cmd_drops, cmd_events, cmd_exec,

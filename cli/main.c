@@ -35,6 +35,7 @@ static const struct command *const roots[] = {
 	&cmd_address,
 	&cmd_ban,
 	&cmd_certificate,
+	&cmd_dns,
 	&cmd_policy,
 	&cmd_port_forward,
 	&cmd_route,

@@ -38,6 +38,7 @@ static const struct label {
 	{ "mesh.replace.after", LABEL_SERVICE },
 	{ "mesh.slots.skip", LABEL_SERVICE },
 	{ "mesh.split*", LABEL_SERVICE },
+	{ "mesh.srv", LABEL_SERVICE },
 	{ "mesh.stateful*", LABEL_SERVICE },
 	{ "mesh.strategy", LABEL_SERVICE },
 	{ "mesh.volumes", LABEL_SERVICE },

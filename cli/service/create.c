@@ -433,6 +433,7 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	"  mesh.ready=COMMAND                      only tasks in which it succeeds get new clients\n"                  \
 	"  mesh.ready.interval=1s                  how often that command runs\n"                                      \
 	"  mesh.near=node,node.labels.zone         the virtual IP prefers tasks that share this with the caller\n"     \
+	"  mesh.srv=NAME:PORT[/udp][,...]          the SRV records _NAME._tcp.SERVICE have this port\n"                \
 	"  mesh.egress=ADDRESS                     the cluster's address for outbound traffic\n"                       \
 	"  mesh.bandwidth.in=100mbit               what each task may receive\n"                                       \
 	"  mesh.bandwidth.out=100mbit              what each task may send\n"                                          \

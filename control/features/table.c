@@ -19,6 +19,7 @@
 	X(balance)                                                                                                     \
 	X(stateful)                                                                                                    \
 	X(ready)                                                                                                       \
+	X(dns)                                                                                                         \
 	X(timeout)                                                                                                     \
 	X(releases)                                                                                                    \
 	X(follow)                                                                                                      \

@@ -4,22 +4,26 @@
 #include <stdio.h>
 
 #include "base/core/mem.h"
+#include "dataplane/state/dns.h"
 
 #define ENDED_RANGES_MAX 64 /* of one service */
 #define PIECE_CHANGES 256
 
 static const struct schema *const schemas[DP_KIND_MAX] = {
-	[DP_NODE] = &dp_node_schema,         [DP_NETWORK] = &dp_network_schema,     [DP_SERVICE] = &dp_service_schema,
-	[DP_ENDPOINT] = &dp_endpoint_schema, [DP_BANS] = &dp_bans_schema,           [DP_FORMER] = &dp_former_schema,
-	[DP_ADDRESS] = &dp_address_schema,   [DP_BANDWIDTH] = &dp_bandwidth_schema, [DP_MEMBER] = &dp_member_schema,
-	[DP_GATEWAY] = &dp_gateway_schema,
+	[DP_NODE] = &dp_node_schema,       [DP_NETWORK] = &dp_network_schema,
+	[DP_SERVICE] = &dp_service_schema, [DP_ENDPOINT] = &dp_endpoint_schema,
+	[DP_BANS] = &dp_bans_schema,       [DP_FORMER] = &dp_former_schema,
+	[DP_ADDRESS] = &dp_address_schema, [DP_BANDWIDTH] = &dp_bandwidth_schema,
+	[DP_MEMBER] = &dp_member_schema,   [DP_GATEWAY] = &dp_gateway_schema,
+	[DP_DNS] = &dp_dns_schema,
 };
 
 /* NULL for endpoints, which are in by_network. */
 static struct map *map_of(struct desired *d, int kind)
 {
-	struct map *maps[DP_KIND_MAX] = { &d->nodes,   &d->networks,  &d->services,   NULL,        &d->bans.lists,
-		                          &d->formers, &d->addresses, &d->bandwidths, &d->members, &d->gateways };
+	struct map *maps[DP_KIND_MAX] = { &d->nodes,      &d->networks, &d->services,  NULL,
+		                          &d->bans.lists, &d->formers,  &d->addresses, &d->bandwidths,
+		                          &d->members,    &d->gateways, &d->dns };
 	return maps[kind];
 }
 
@@ -47,6 +51,8 @@ static void **object_of(struct dp_change *c)
 		return (void **)&c->member;
 	case DP_GATEWAY:
 		return (void **)&c->gateway;
+	case DP_DNS:
+		return (void **)&c->dns;
 	default:
 		return NULL;
 	}
@@ -85,6 +91,8 @@ static const char *key_of(int kind, const void *obj, char out[KEY_MAX])
 		return ((const struct dp_bandwidth *)obj)->service.s;
 	case DP_GATEWAY:
 		return ((const struct dp_gateway *)obj)->id.s;
+	case DP_DNS:
+		return ((const struct dp_dns *)obj)->id;
 	case DP_SERVICE:
 		return JOIN(out, KEY_MAX, "", s->id.s, "/", s->network.s);
 	case DP_MEMBER:
@@ -330,6 +338,8 @@ static void touch(struct desired *d, int kind, const void *obj)
 		map_put(&d->dirty_nets, ((const struct dp_member *)obj)->network.s, d);
 	else if (kind == DP_ADDRESS)
 		d->addresses_dirty = true;
+	else if (kind == DP_DNS)
+		d->dns_dirty = true;
 	d->gateway_dirty |= kind == DP_GATEWAY || kind == DP_NETWORK;
 }
 

@@ -35,6 +35,7 @@ struct desired {
 	struct map bandwidths; /* service id -> struct dp_bandwidth */
 	struct map members;    /* "id/network" -> struct dp_member */
 	struct map gateways;   /* id -> struct dp_gateway; one at most */
+	struct map dns;        /* id -> struct dp_dns; one at most */
 	struct map left;       /* keys of services that stay only for the policy of their last tasks here */
 	struct bans bans;
 	struct map by_network; /* network id -> struct desired_net, which owns its endpoints */
@@ -44,6 +45,7 @@ struct desired {
 	bool secret_dirty;     /* an encrypted service came or went, or a node has another key; the caller clears it */
 	bool addresses_dirty;  /* an address of the cluster changed; the caller clears it */
 	bool gateway_dirty;    /* the gateway or a network changed; the caller clears it */
+	bool dns_dirty;        /* a record or a forwarded domain changed; the caller clears it */
 	struct map dirty_nets; /* ids of networks whose names may have changed; the caller clears it */
 };
 

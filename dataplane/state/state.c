@@ -6,12 +6,13 @@
 #include <netinet/in.h>
 
 #include "base/core/map.h"
+#include "dataplane/state/dns.h"
 #include "dataplane/state/gateway.h"
 
 static const char *const state_text[] = { "starting", "serving", "draining" };
 const struct sch_enum dp_backend_state_names = { state_text, DP_BACKEND_STATE_MAX };
-static const char *const kind_text[] = { "node",   "network", "service",   "endpoint", "bans",
-	                                 "former", "address", "bandwidth", "member",   "gateway" };
+static const char *const kind_text[] = { "node",    "network",   "service", "endpoint", "bans", "former",
+	                                 "address", "bandwidth", "member",  "gateway",  "dns" };
 static const struct sch_enum kind_names = { kind_text, DP_KIND_MAX };
 
 #define T dp_node
@@ -79,7 +80,8 @@ SCHEMA(SF(1, ID, "task", task, 0),
        SF(30, BOOL, "unready", unready, 0),
        SF(20, BOOL, "suspected", suspected, 0),
        SF(21, STR, "addr6", addr6, 0),
-       SF_LIST(22, "ports", ports, dp_port_state, 0));
+       SF_LIST(22, "ports", ports, dp_port_state, 0),
+       SF(31, STR, "listens", listens, 0));
 #undef T
 static const char *const proto_text[IPPROTO_SCTP + 1] = {
 	[0] = "", [IPPROTO_TCP] = "tcp", [IPPROTO_UDP] = "udp", [IPPROTO_SCTP] = "sctp"
@@ -135,7 +137,8 @@ SCHEMA(SF(1, ID, "id", id, 0),
        SF(24, BOOL, "stateful", stateful, 0),
        SF(25, U32, "direct", direct, 0),
        SF_LIST(26, "names", names, dp_name_rule, 0),
-       SF(27, STRS, "inside", inside, 0));
+       SF(27, STRS, "inside", inside, 0),
+       SF(31, MAP, "srv", srv, 0));
 #undef T
 #define T dp_member
 SCHEMA(SF(1, ID, "id", id, 0),
@@ -196,7 +199,8 @@ SCHEMA(SF_ENUM(1, "kind", kind, &kind_names, 0),
        SF_PTR(9, "address", address, dp_address, 0),
        SF_PTR(10, "bandwidth", bandwidth, dp_bandwidth, 0),
        SF_PTR(11, "member", member, dp_member, 0),
-       SF_PTR(12, "gateway", gateway, dp_gateway, 0));
+       SF_PTR(12, "gateway", gateway, dp_gateway, 0),
+       SF_PTR(13, "dns", dns, dp_dns, 0));
 #undef T
 #define T dp_delta
 SCHEMA(SF(1, U64, "version", version, 0),

@@ -112,6 +112,7 @@ struct dp_endpoint {
 	bool unready;    /* It has not passed its readiness check. It starts or drains, and is no last resort. */
 	/* The TCP ports on which it has listened. At one with a fault it is ejected: other tasks get the new connections. */
 	struct dp_port_states ports;
+	char *listens; /* "80 9100": the TCP ports of its SRV records. May be NULL */
 };
 void dp_endpoint_set_unready(struct dp_endpoint *e);
 /* The service of a proxy's endpoint, for rules of the policy. Its task is the id of its node. */
@@ -211,6 +212,7 @@ struct dp_service {
 	enum dp_direct direct;
 	SCH_LIST(struct dp_name_rule) names; /* beside the rules with "to" */
 	struct str_list inside;              /* with names: the cluster's networks and addresses, which no name opens */
+	struct str_map srv;                  /* the named ports of its SRV records: "_http._tcp" -> "80" */
 };
 #define DP_NEAR_NODE "node"
 
@@ -320,6 +322,7 @@ enum dp_kind : int {
 	DP_BANDWIDTH,
 	DP_MEMBER,
 	DP_GATEWAY,
+	DP_DNS,
 	DP_KIND_MAX
 };
 
@@ -337,6 +340,7 @@ struct dp_change {
 	struct dp_bandwidth *bandwidth;
 	struct dp_member *member;
 	struct dp_gateway *gateway; /* gateway.h */
+	struct dp_dns *dns;         /* dns.h */
 };
 
 struct dp_delta {

@@ -6,7 +6,7 @@ import time
 from collections.abc import Sequence
 from ipaddress import ip_address
 
-from machines import Place
+from machines import Place, family
 
 A, CNAME, MX, AAAA, SRV = 1, 5, 15, 28, 33
 UDP_MAX = 512
@@ -56,7 +56,7 @@ class NameServer:
         self.only: str | None = None  # It is silent for all other names.
         self.delay_s = 0.0
         self.ttl = 0
-        self.udp, self.tcp = place.socket(kind=socket.SOCK_DGRAM), place.socket()
+        self.udp, self.tcp = place.socket(family(address), socket.SOCK_DGRAM), place.socket(family(address))
         for s in self.udp, self.tcp:
             s.bind((address, 53))
         self.tcp.listen()

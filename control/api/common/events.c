@@ -712,7 +712,8 @@ void api_on_store_event(void *api, const struct store_event *ev)
 	if (ev->object == STORE_CLUSTER || ev->object == STORE_TASK || ev->object == STORE_BANS ||
 	    ev->object == STORE_VOLUME || ev->object == STORE_FORMER || ev->object == STORE_RELEASE ||
 	    ev->object == STORE_PLAN || ev->object == STORE_BACKUP || ev->object == STORE_MEMBER ||
-	    ev->object == STORE_NOTICES || ev->object == STORE_RESTORE || ev->object == STORE_VPN)
+	    ev->object == STORE_NOTICES || ev->object == STORE_RESTORE || ev->object == STORE_VPN ||
+	    ev->object == STORE_DNS)
 		return;
 	CLEAN_SMAP struct str_map attrs = { 0 };
 	smap_set(&attrs, "name", store_name_of(ev->object, o));

@@ -5,6 +5,7 @@
 
 #include "base/core/mem.h"
 #include "control/model/network/address.h"
+#include "control/model/network/dns.h"
 #include "control/model/network/vpn.h"
 #include "control/model/objects/notices.h"
 #include "control/model/stacks/follow.h"
@@ -50,6 +51,7 @@ static const struct {
 	[STORE_RESTORE] = { "restore", &md_restore_schema },
 	[STORE_VPN] = { "vpn", &md_vpn_schema },
 	[STORE_PEER] = { "peer", &md_peer_schema },
+	[STORE_DNS] = { "dns", &md_dns_schema },
 };
 
 const char *store_kind_name(enum store_kind k)

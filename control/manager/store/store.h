@@ -38,6 +38,7 @@ enum store_kind {
 	STORE_RESTORE,
 	STORE_VPN,
 	STORE_PEER,
+	STORE_DNS,
 	STORE_KIND_MAX
 };
 /* "cluster", "node", ...; and the schema of each kind. */

@@ -78,7 +78,8 @@ static bool change_whole(const struct dp_change *c)
 	       (c->kind == DP_SERVICE && c->service) || (c->kind == DP_ENDPOINT && c->endpoint) ||
 	       (c->kind == DP_BANS && c->bans) || (c->kind == DP_FORMER && c->former) ||
 	       (c->kind == DP_ADDRESS && c->address) || (c->kind == DP_BANDWIDTH && c->bandwidth) ||
-	       (c->kind == DP_MEMBER && c->member) || (c->kind == DP_GATEWAY && c->gateway);
+	       (c->kind == DP_MEMBER && c->member) || (c->kind == DP_GATEWAY && c->gateway) ||
+	       (c->kind == DP_DNS && c->dns);
 }
 
 /* ---- messages of the manager ---- */

@@ -15,6 +15,7 @@
 #include "control/model/labels/pod.h"
 #include "control/model/labels/publish.h"
 #include "control/model/labels/ready.h"
+#include "control/model/labels/srv.h"
 #include "control/model/labels/stateful.h"
 #include "control/model/labels/timeout.h"
 #include "control/model/nodes/replace.h"
@@ -441,6 +442,12 @@ static int on_member_ports(const char *label, const char *value, struct md_label
 	                 label, value, MD_MEMBER_PORTS_MAX);
 }
 
+static int on_srv(const char *, const char *value, struct md_labels *, struct mesh_err *err)
+{
+	CLEAN_SMAP struct str_map ports = { 0 };
+	return md_srv_parse(value ?: "", &ports, err);
+}
+
 static int on_name(const char *label, const char *value, struct md_labels *, struct mesh_err *err)
 {
 	static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-";
@@ -518,6 +525,7 @@ static const struct {
 	{ MD_LABEL_EJECT, on_boolean },
 	{ MD_LABEL_EJECT_ERRORS, on_boolean },
 	{ MD_LABEL_NEAR, on_near },
+	{ MD_LABEL_SRV, on_srv },
 	{ MD_LABEL_BANDWIDTH_IN, on_bandwidth },
 	{ MD_LABEL_BANDWIDTH_OUT, on_bandwidth },
 	{ MD_LABEL_SPLIT, on_split },

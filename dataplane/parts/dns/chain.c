@@ -25,7 +25,7 @@ static bool add_next_name(struct dns_chain *c, struct dns_records all)
 struct dns_chain dns_chain_of(const uint8_t *msg, size_t n, const struct dns_query *q)
 {
 	struct dns_records all = dns_records_of(msg, n, q);
-	struct dns_chain c = { 0 };
+	struct dns_chain c = { .is_record = q->is_record };
 
 	/* All names with odd bytes have the empty text, so such a name cannot be followed. */
 	strs_add(&c.names, q->name);

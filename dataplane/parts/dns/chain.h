@@ -12,6 +12,7 @@ struct dns_chain {
 	struct str_list names; /* The first is that of the question. Each further one is the CNAME of the one before. */
 	struct str_list servers; /* These are the targets of the last name's SRV records. */
 	struct ip_addrs addrs;   /* These belong to the last name, or to one of its servers. */
+	bool is_record;          /* as in dns_query */
 	uint32_t ttl;            /* A client may remember one of these targets for so long. */
 };
 

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/parts/dns/dns.h"
 
+#include <stdio.h>
+
 #define HEADER 12
+#define POINTER 0xc000 /* These bits begin a name that stands at an earlier offset. */
+#define POINTER_MAX 0x3fff
 #define FLAG_QR 0x8000
 #define FLAG_OPCODE 0x7800
 #define FLAG_AA 0x0400
@@ -123,7 +127,8 @@ int dns_query_parse(const uint8_t *msg, size_t n, struct dns_query *q)
 	q->type = q->class = 0;
 	q->wire_len = q->question_len = 0;
 	q->name[0] = '\0';
-	q->edns = q->dnssec_ok = q->exists = false;
+	q->edns = q->dnssec_ok = q->exists = q->is_record = false;
+	q->target = NULL;
 	q->udp_size = DNS_UDP_MIN;
 	if (q->flags & FLAG_QR)
 		return DNS_DROP;
@@ -144,11 +149,12 @@ int dns_query_parse(const uint8_t *msg, size_t n, struct dns_query *q)
 struct out {
 	uint8_t *buf;
 	size_t len, limit;
-	unsigned answers;
+	size_t owner; /* The name of the next record stands at this offset. */
+	unsigned records;
 	bool full;
 };
 
-/* Room for one answer record with its head written; NULL when it does not fit. */
+/* Room for one record with its head written; NULL when it does not fit. */
 static uint8_t *put_rr(struct out *o, unsigned type, size_t rdlen)
 {
 	if (o->len + 12 + rdlen > o->limit) {
@@ -156,20 +162,19 @@ static uint8_t *put_rr(struct out *o, unsigned type, size_t rdlen)
 		return NULL;
 	}
 	uint8_t *p = o->buf + o->len;
-	dns_put16(p, 0xc000 | HEADER); /* the question's name */
+	dns_put16(p, POINTER | (unsigned)o->owner);
 	dns_put16(p + 2, type);
 	dns_put16(p + 4, CLASS_IN);
 	dns_put32(p + 6, OWN_TTL);
 	dns_put16(p + 10, (unsigned)rdlen);
 	o->len += 12 + rdlen;
-	o->answers++;
+	o->records++;
 	return p + 12;
 }
 
-static void put_ips(struct out *o, const struct dns_query *q, const struct dns_found *f, unsigned rot)
+static inline void put_ips(struct out *o, unsigned type, const struct dns_found *f, unsigned rot)
 {
-	bool want4 = !f->ipv6_only && (q->type == DNS_A || q->type == DNS_ANY),
-	     want6 = q->type == DNS_AAAA || q->type == DNS_ANY;
+	bool want4 = !f->ipv6_only && (type == DNS_A || type == DNS_ANY), want6 = type == DNS_AAAA || type == DNS_ANY;
 	for (size_t i = 0; i < f->n && !o->full; i++) {
 		const struct ip_addr *ip = &f->ips[(i + rot) % f->n];
 		bool v4 = ip_addr_is_v4(ip);
@@ -183,8 +188,7 @@ static void put_ips(struct out *o, const struct dns_query *q, const struct dns_f
 	}
 }
 
-/* Text to wire; 0 when a label or the name is too long. */
-static size_t name_to_wire(const char *text, uint8_t wire[DNS_WIRE_MAX])
+size_t dns_name_to_wire(const char *text, uint8_t wire[DNS_WIRE_MAX])
 {
 	size_t w = 0;
 	while (*text) {
@@ -204,7 +208,7 @@ static size_t name_to_wire(const char *text, uint8_t wire[DNS_WIRE_MAX])
 static void put_ptr(struct out *o, const char *name)
 {
 	uint8_t wire[DNS_WIRE_MAX];
-	size_t n = name_to_wire(name, wire);
+	size_t n = dns_name_to_wire(name, wire);
 	uint8_t *p = n ? put_rr(o, DNS_PTR, n) : NULL;
 	if (p)
 		memcpy(p, wire, n);
@@ -220,23 +224,81 @@ static size_t put_opt(uint8_t *p, const struct dns_query *q, int rcode)
 	return DNS_OPT_SIZE;
 }
 
+static inline struct out begin_answer(const uint8_t *msg, const struct dns_query *q, size_t limit, uint8_t *out)
+{
+	memcpy(out + HEADER, msg + HEADER, q->question_len);
+	return (struct out){ .buf = out,
+		             .len = HEADER + q->question_len,
+		             .limit = limit - (q->edns ? DNS_OPT_SIZE : 0),
+		             .owner = HEADER };
+}
+
+/* The records after the answers are additional ones. */
+static inline size_t end_answer(const struct out *o, const struct dns_query *q, int rcode, unsigned answers)
+{
+	unsigned flags = FLAG_QR | FLAG_RA | (q->flags & (FLAG_OPCODE | FLAG_RD | FLAG_CD)) | ((unsigned)rcode & 15);
+	dns_put16(o->buf, q->id);
+	dns_put16(o->buf + 2, flags | (o->full ? FLAG_TC : 0));
+	dns_put16(o->buf + 4, q->question_len ? 1 : 0);
+	dns_put16(o->buf + 6, answers);
+	dns_put16(o->buf + 8, 0);
+	dns_put16(o->buf + 10, o->records - answers + q->edns);
+	return o->len + (q->edns ? put_opt(o->buf + o->len, q, rcode) : 0);
+}
+
 size_t dns_build(const uint8_t *msg, const struct dns_query *q, int rcode, const struct dns_found *found, unsigned rot,
                  size_t limit, uint8_t *out)
 {
-	struct out o = { .buf = out, .len = HEADER + q->question_len, .limit = limit - (q->edns ? DNS_OPT_SIZE : 0) };
-	memcpy(out + HEADER, msg + HEADER, q->question_len);
+	struct out o = begin_answer(msg, q, limit, out);
 	if (found && found->ptr)
 		put_ptr(&o, found->ptr);
 	else if (found && found->n)
-		put_ips(&o, q, found, rot);
-	unsigned flags = FLAG_QR | FLAG_RA | (q->flags & (FLAG_OPCODE | FLAG_RD | FLAG_CD)) | ((unsigned)rcode & 15);
-	dns_put16(out, q->id);
-	dns_put16(out + 2, flags | (o.full ? FLAG_TC : 0));
-	dns_put16(out + 4, q->question_len ? 1 : 0);
-	dns_put16(out + 6, o.answers);
-	dns_put16(out + 8, 0);
-	dns_put16(out + 10, q->edns);
-	return o.len + (q->edns ? put_opt(out + o.len, q, rcode) : 0);
+		put_ips(&o, q->type, found, rot);
+	return end_answer(&o, q, rcode, o.records);
+}
+
+/* Returns the offset of the target, which must not be compressed (RFC 2782); 0: the record is not there. */
+static size_t put_srv(struct out *o, const struct dns_srv *srv)
+{
+	char target[2 * DNS_WIRE_MAX];
+	uint8_t wire[DNS_WIRE_MAX];
+
+	snprintf(target, sizeof(target), "%s.%s", srv->label, srv->domain);
+	size_t n = dns_name_to_wire(target, wire);
+	uint8_t *p = n ? put_rr(o, DNS_SRV, SRV_NUMBERS + n) : NULL;
+	if (!p)
+		return 0;
+
+	dns_put16(p, 0);     /* priority */
+	dns_put16(p + 2, 1); /* weight */
+	dns_put16(p + 4, srv->port);
+	memcpy(p + SRV_NUMBERS, wire, n);
+	return o->len - n;
+}
+
+size_t dns_build_srv(const uint8_t *msg, const struct dns_query *q, const struct dns_srvs *all, size_t limit,
+                     uint8_t *out)
+{
+	struct out o = begin_answer(msg, q, limit, out);
+	CLEAN_FREE size_t *target_at = xcalloc(all->len + 1, sizeof(*target_at));
+	for (size_t i = 0; i < all->len && !o.full; i++)
+		target_at[i] = put_srv(&o, &all->data[i]);
+
+	/* A target has all its addresses or none, and their absence does not truncate the answer (RFC 2181, 9). */
+	unsigned answers = o.records;
+	for (size_t i = 0; i < all->len && !o.full; i++) {
+		bool is_repeated = i && all->data[i].label == all->data[i - 1].label;
+		if (is_repeated || !target_at[i] || target_at[i] > POINTER_MAX)
+			continue;
+
+		struct out more = o;
+		more.owner = target_at[i];
+		put_ips(&more, DNS_ANY, &all->data[i].addrs, 0);
+		if (more.full)
+			break;
+		o = more;
+	}
+	return end_answer(&o, q, DNS_NOERROR, answers);
 }
 
 /* ---- reverse names ------------------------------------------------------------------------------- */
@@ -299,6 +361,23 @@ size_t dns_ask_build(const uint8_t *msg, const struct dns_query *q, bool edns, u
 	dns_put32(out + 6, 0);
 	dns_put16(out + 10, edns);
 	return n + (edns ? put_opt(out + n, q, 0) : 0);
+}
+
+bool dns_query_of_target(const struct dns_query *q, struct dns_query *out, uint8_t msg[DNS_ASK_MAX])
+{
+	size_t n = dns_name_to_wire(q->target, msg + HEADER);
+
+	memset(msg, 0, HEADER);
+	dns_put16(msg + 2, q->flags);
+	dns_put16(msg + 4, 1);
+	dns_put16(msg + HEADER + n, q->type);
+	dns_put16(msg + HEADER + n + 2, q->class);
+	if (!n || dns_query_parse(msg, HEADER + n + 4, out) != DNS_NOERROR)
+		return false;
+
+	out->edns = true;
+	out->udp_size = DNS_UDP_MAX;
+	return true;
 }
 
 size_t dns_readdress(const uint8_t *client, const struct dns_query *q, uint8_t *msg, size_t n, size_t limit)

@@ -37,8 +37,10 @@ struct dns_query {
 	char name[DNS_WIRE_MAX + 1]; /* as text; empty for the root and for names with odd bytes in a label */
 	size_t question_len;         /* name, type and class in the message, from byte 12 */
 	bool edns, dnssec_ok;
-	bool exists;       /* The cluster has addresses under the name, whatever other servers say. */
-	uint16_t udp_size; /* what the client takes over UDP, DNS_UDP_MIN..DNS_UDP_MAX */
+	bool exists;        /* The cluster has addresses under the name, whatever other servers say. */
+	bool is_record;     /* The addresses in its answer are those of a record of the cluster. */
+	uint16_t udp_size;  /* what the client takes over UDP, DNS_UDP_MIN..DNS_UDP_MAX */
+	const char *target; /* That record has the addresses of this outside name. It is borrowed, and may be NULL. */
 };
 
 /* Parses a query. Returns DNS_NOERROR; or the response code to answer with, by dns_build and q; or DNS_DROP. */
@@ -50,6 +52,12 @@ struct dns_query {
  */
 size_t dns_build(const uint8_t *msg, const struct dns_query *q, int rcode, const struct dns_found *found, unsigned rot,
                  size_t limit, uint8_t *out);
+/* The same with SRV records. The addresses of their targets follow as far as there is room. */
+size_t dns_build_srv(const uint8_t *msg, const struct dns_query *q, const struct dns_srvs *all, size_t limit,
+                     uint8_t *out);
+
+/* Returns the length of the name in a message; 0 when a label or the name is too long. */
+size_t dns_name_to_wire(const char *text, uint8_t wire[DNS_WIRE_MAX]);
 
 /* "5.1.0.10.in-addr.arpa" and the ip6.arpa form to an address; false for any other name. */
 bool dns_reverse_parse(const char *name, struct ip_addr *out);
@@ -59,6 +67,8 @@ bool dns_reverse_parse(const char *name, struct ip_addr *out);
 #define DNS_ASK_MAX (12 + DNS_WIRE_MAX + 4 + 11)
 /* Writes the query for another resolver: the question of q, whose message is msg. edns: adds an OPT record. */
 size_t dns_ask_build(const uint8_t *msg, const struct dns_query *q, bool edns, uint8_t out[DNS_ASK_MAX]);
+/* Makes out the query q with q->target as its name, and writes its message. False: the target is no name. */
+bool dns_query_of_target(const struct dns_query *q, struct dns_query *out, uint8_t msg[DNS_ASK_MAX]);
 
 #define DNS_TTLS_MAX 64
 struct dns_response {

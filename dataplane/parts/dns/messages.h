@@ -68,6 +68,8 @@ struct dns_servers {
 	uint64_t n;
 	uint64_t timeout_s;               /* as in dns_upstreams */
 	uint64_t keys[DNS_UPSTREAMS_MAX]; /* of their tallies */
+	uint64_t
+		forward; /* They are those of the dns_opener_forward with this id. It is 0 for those of a node or task. */
 };
 struct dns_order_host {
 	struct dns_servers servers;
@@ -89,6 +91,7 @@ struct dns_order_task {
 	bool has_process;           /* Without a daemon it is served while that process lives. */
 	bool holds;                 /* its answers with addresses wait for DNS_ORDER_GRANTED */
 	bool internal;              /* All its networks count as internal ones. */
+	bool peer;                  /* as in dns_task */
 	uint32_t n_networks;
 	network_id networks[DNS_NETWORKS_MAX];
 };
@@ -100,6 +103,7 @@ enum dns_order_kind {
 	DNS_ORDER_ECHO, /* the resolver returns the nonce when it has closed the sockets of the tasks that have gone */
 	DNS_ORDER_INHERIT, /* a file with the struct dns_memory of an earlier resolver comes along */
 	DNS_ORDER_GRANTED, /* answers DNS_REQUEST_GRANT; no other is sent before */
+	DNS_ORDER_TABLE,   /* A file with a struct dns_table comes along, unless table_size is 0. */
 };
 struct dns_order {
 	enum dns_order_kind kind;
@@ -107,7 +111,7 @@ struct dns_order {
 		struct dns_order_host host;
 		struct dns_order_zone zone;
 		struct dns_order_task task;
-		uint64_t version, nonce;
+		uint64_t version, nonce, table_size;
 	};
 };
 size_t dns_order_size(const struct dns_order *o);
@@ -146,8 +150,9 @@ bool dns_request_is_valid(const struct dns_request *r, size_t n);
 
 /* One try. Over UDP the opener sends the question, and the socket that it returns can only receive. */
 struct dns_ask {
-	task_id task;   /* It is empty for a server of the node. */
-	uint8_t server; /* It is an index. */
+	uint64_t forward; /* as in dns_servers */
+	task_id task;     /* It is empty if the node asks. */
+	uint8_t server;   /* It is an index. */
 	uint8_t tcp;
 	uint8_t internal; /* The task has only internal networks, so the node must not ask for it. */
 	uint16_t len;
@@ -156,13 +161,24 @@ struct dns_ask {
 /* The resolver sends up to DNS_ASKS_MAX asks. The answer is a uint32_t with a bit for each whose socket comes along. */
 bool dns_asks_are_valid(const struct dns_ask *asks, size_t bytes);
 
-enum dns_opener_order_kind { DNS_OPENER_HOST = 1, DNS_OPENER_TASK, DNS_OPENER_ECHO };
-/* For a task with servers of its own, its network namespace comes along. Another task is forgotten. */
+/* The servers of a forwarded domain. Other servers get another id, so no late ask goes to those of another domain. */
+struct dns_opener_forward {
+	uint64_t id;
+	struct dns_upstreams servers;
+};
+struct dns_opener_forwards VEC(struct dns_opener_forward);
+
+enum dns_opener_order_kind { DNS_OPENER_HOST = 1, DNS_OPENER_TASK, DNS_OPENER_ECHO, DNS_OPENER_FORWARDS };
+/*
+ * The network namespace of a task comes along if it has servers of its own, or if a domain is forwarded. Another task is
+ * forgotten. The forwards come in a file.
+ */
 struct dns_opener_order {
 	enum dns_opener_order_kind kind;
 	task_id task;
 	struct dns_upstreams servers;
 	bool restricted; /* A policy limits whom the task may call. */
+	size_t n_forwards;
 };
 /* The opener tells the daemon these in one byte. */
 enum dns_opener_news {

@@ -62,10 +62,21 @@ static struct dns_zone *build_zone(const struct dns_part *self, const struct dp_
 	return z;
 }
 
+static void apply_table(struct dns_part *self)
+{
+	const struct dp_dns *dns = NULL;
+	MAP_FOREACH(&self->node->desired.dns, e)
+		dns = e->value;
+	dns_server_set_table(self->server, dns);
+	self->node->desired.dns_dirty = false;
+}
+
 /* Unrelated services share the ingress network, so it has no names. */
 void dns_apply_names(struct dns_part *self)
 {
 	struct node *node = self->node;
+	if (node->desired.dns_dirty)
+		apply_table(self);
 	MAP_FOREACH(&node->desired.dirty_nets, e) {
 		const struct dp_network *net = map_get(&node->desired.networks, e->key);
 		if (!net || !net->ingress)
@@ -159,9 +170,13 @@ static int resolver_sockets(struct dns_part *self, const struct dp_attach *a, in
 
 static struct dns_task task_of(const struct dp_attach *a)
 {
-	return (struct dns_task){
-		a->task, a->service, &a->nameservers, &a->links, .internal = a->internal, .options = &a->dns_options
-	};
+	return (struct dns_task){ a->task,
+		                  a->service,
+		                  &a->nameservers,
+		                  &a->links,
+		                  .internal = a->internal,
+		                  .options = &a->dns_options,
+		                  .peer = a->kind == DP_ATTACH_PEER };
 }
 
 static void add_network(struct dns_task *task, const network_id *network)

@@ -5,7 +5,7 @@
 #include "dataplane/parts/dns/server.h"
 #include "dataplane/parts/part.h"
 
-/* Builds the zones of the networks that changed, and gives them to the resolver. */
+/* Builds the zones of the networks that changed, and gives them to the resolver, as it does the records. */
 void dns_apply_names(struct dns_part *self);
 /* Tells the resolver which services have rules for host names. It must come before dns_apply_names. */
 void dns_apply_rules(struct dns_part *self);

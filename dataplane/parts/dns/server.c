@@ -33,6 +33,8 @@ static void server_free(struct dns_server *s)
 {
 	map_fini_with(&s->zones, dns_zone_free);
 	map_fini_with(&s->tasks, served_free);
+	free(s->table);
+	vec_fini(&s->forwards);
 	map_fini(&s->zones_due);
 	map_fini(&s->tasks_due);
 	map_fini(&s->past);
@@ -143,6 +145,26 @@ const struct dns_zone *dns_server_zone(struct dns_server *s, const char *network
 	return map_get(&s->zones, network); /* the thread only reads this map */
 }
 
+void dns_server_set_table(struct dns_server *s, const struct dp_dns *dns)
+{
+	struct dns_opener_forwards forwards = { 0 };
+	struct dns_table *table = dns ? dns_table_new(dns, &forwards) : NULL;
+
+	pthread_mutex_lock(&s->lock);
+	/* The opener has the namespaces of all tasks only while a domain is forwarded. */
+	if (!forwards.len != !s->forwards.len)
+		MAP_FOREACH(&s->tasks, e)
+			map_put(&s->tasks_due, e->key, s);
+	free(s->table);
+	vec_fini(&s->forwards);
+	s->table = table;
+	s->forwards = forwards;
+	s->table_due = true;
+	atomic_store(&s->shared->version, ++s->version);
+	pthread_mutex_unlock(&s->lock);
+	wake(s);
+}
+
 /* The tasks of a pod have one namespace. */
 static bool has_tasks_in(const struct dns_server *s, uint64_t netns)
 {
@@ -236,6 +258,7 @@ static void describe(struct served *t, const struct dns_task *task)
 {
 	t->service = task->service;
 	t->internal = task->internal;
+	t->peer = task->peer;
 	t->networks.len = t->links.len = 0;
 	set_servers(t, task);
 	for (size_t i = 0; i < task->n_networks; i++)

@@ -10,7 +10,7 @@
  */
 #pragma once
 
-#include "dataplane/parts/dns/messages.h"
+#include "dataplane/parts/dns/table.h"
 
 struct dns_server;
 
@@ -34,6 +34,8 @@ void dns_server_leave(struct dns_server *s);
 void dns_server_set_zone(struct dns_server *s, const char *network, struct dns_zone *zone);
 /* Borrows a zone until it is replaced; NULL: there is none. */
 const struct dns_zone *dns_server_zone(struct dns_server *s, const char *network);
+/* Copies the cluster's records and forwarded domains; NULL: there are none. The caller is in the node's namespace. */
+void dns_server_set_table(struct dns_server *s, const struct dp_dns *dns);
 
 struct dns_task {
 	task_id id;
@@ -45,6 +47,7 @@ struct dns_task {
 	const struct str_list *options; /* "timeout:1"; may be NULL */
 	bool internal;                  /* as in dp_attach */
 	pid_t pid;                      /* This process keeps the sockets for the next daemon. It is 0 if none does. */
+	bool peer; /* It is a peer of the VPN, whose outside names are forwarded even if all its networks are internal. */
 };
 /* Serves a task, or changes one that is served. Takes both sockets; -1 keeps those that it has. */
 void dns_server_set_task(struct dns_server *s, const struct dns_task *task, int udp, int tcp);

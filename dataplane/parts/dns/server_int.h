@@ -12,6 +12,7 @@ struct served {
 	uint64_t serial, netns;
 	pid_t pid;     /* as in dns_task */
 	bool internal; /* as in dp_attach */
+	bool peer;     /* as in dns_task */
 	service_id service;
 	struct dns_upstreams own;
 	struct buf links; /* as in struct dns_order_task */
@@ -39,6 +40,9 @@ struct dns_server {
 	struct dns_upstreams host;
 	uint64_t version, echoed_version;
 	bool echo_due;
+	struct dns_table *table; /* may be NULL */
+	struct dns_opener_forwards forwards;
+	bool table_due;
 	struct map zones;                /* network id -> struct dns_zone */
 	struct map tasks;                /* id -> struct served */
 	struct map zones_due, tasks_due; /* the keys that the resolver has to hear about */

@@ -125,7 +125,7 @@ static bool tell_opener_of_task(struct supervisor *v, const char *task, const st
 {
 	struct dns_opener_order o = { DNS_OPENER_TASK };
 	mesh_id_set(o.task.s, task);
-	if (!t || !t->own.n)
+	if (!t || (!t->own.n && !v->s->forwards.len))
 		return send_to(v, &v->opener, &o, sizeof(o), NULL, 0);
 
 	CLEAN_CLOSE int netns = ioctl(t->udp, SIOCGSKNS);
@@ -163,6 +163,7 @@ static bool send_task(struct supervisor *v, const char *task, struct dns_order *
 	o->task.has_process = process >= 0;
 	o->task.holds = map_has(&v->s->held, t->service.s);
 	o->task.internal = t->internal;
+	o->task.peer = t->peer;
 	o->task.links_size = (uint32_t)t->links.len;
 	VEC_EACH(&t->networks, const network_id, network)
 		mesh_id_set(o->task.networks[o->task.n_networks++].s, network->s);
@@ -225,6 +226,22 @@ static bool send_host(struct supervisor *v)
 	return true;
 }
 
+static bool send_table(struct supervisor *v)
+{
+	const struct dns_table *table = v->s->table;
+	const struct dns_opener_forwards *all = &v->s->forwards;
+	const struct dns_opener_order for_opener = { DNS_OPENER_FORWARDS, .n_forwards = all->len };
+	CLEAN_CLOSE int addresses = all->len ? file_of(all->data, all->len * sizeof(*all->data)) : -1;
+	CLEAN_CLOSE int file = table ? file_of(table, table->size) : -1;
+	struct dns_order o;
+
+	memset(&o, 0, sizeof(o));
+	o.kind = DNS_ORDER_TABLE;
+	o.table_size = table ? table->size : 0;
+	return send_to(v, &v->opener, &for_opener, sizeof(for_opener), &addresses, all->len != 0) &&
+	       send_order(v, &o, &file, table != NULL);
+}
+
 static bool send_earlier(struct supervisor *v)
 {
 	for (; v->inherited < v->earlier.len; v->inherited++) {
@@ -248,6 +265,10 @@ static bool send_due(struct supervisor *v)
 	if (s->tasks_due.count)
 		read_resolv_conf(v);
 	if ((r->host_due || r->stays != s->takes_over) && !send_host(v))
+		return false;
+	if (s->table_due)
+		s->table_due = !send_table(v);
+	if (s->table_due && r->full)
 		return false;
 	if (!send_each(v, &s->zones_due, send_zone) || !send_each(v, &s->tasks_due, send_task))
 		return false;
@@ -503,6 +524,7 @@ static void start(struct supervisor *v)
 	v->run = (struct run){ .host_due = true };
 	v->run.ended = start_both(v) != 0;
 	pthread_mutex_lock(&s->lock);
+	s->table_due = s->table != NULL;
 	MAP_FOREACH(&s->zones, e)
 		map_put(&s->zones_due, e->key, s);
 	MAP_FOREACH(&s->tasks, e)

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/parts/dns/zone_format.h"
 
+#include <stdio.h>
+
 static const void *at(const struct dns_zone *z, size_t offset)
 {
 	return (const uint8_t *)z + offset;
@@ -11,8 +13,8 @@ const void *zone_get(const struct dns_zone *z, struct zone_table t, const char *
 	if (!t.mask)
 		return NULL;
 	const struct zone_slot *slots = at(z, t.slots_at);
-	size_t n = strlen(key);
-	uint32_t hash = hash32(key, n);
+	size_t n;
+	uint32_t hash = zone_hash(key, &n);
 	for (uint32_t i = hash & t.mask; slots[i].key_at; i = (i + 1) & t.mask)
 		if (slots[i].hash == hash && strcmp(at(z, slots[i].key_at), key) == 0)
 			return at(z, slots[i].key_at + zone_aligned(n + 1));
@@ -47,6 +49,7 @@ static bool find(const struct dns_zone *z, const service_id *caller, const char 
 		.net6 = &z->net6,
 		.ipv6_only = z->ipv6_only,
 		.asleep = n->asleep_at ? at(z, n->asleep_at) : NULL,
+		.services = n->services_at ? at(z, n->services_at) : NULL,
 		.rank = n->rank,
 		.is_domain = n->is_domain,
 	};
@@ -128,12 +131,52 @@ static enum dns_outcome find_from(struct dns_zone *const *zones, size_t n, const
 	return found ? DNS_FOUND : find_in_any(zones, n, caller, name, out);
 }
 
+/* Returns the tasks of a service on the network of the lowest rank, which *in gets; NULL: no zone has the service. */
+static const struct zone_service *find_service(struct dns_zone *const *zones, size_t n, const char *domain,
+                                               const struct dns_zone **in)
+{
+	const struct zone_service *best = NULL;
+	for (size_t i = 0; i < n; i++) {
+		const struct zone_service *s = zone_get(zones[i], zones[i]->services, domain);
+		if (s && (!best || s->rank < best->rank)) {
+			best = s;
+			*in = zones[i];
+		}
+	}
+	return best;
+}
+
+static struct dns_found addresses_of(const struct dns_zone *z, const struct zone_task *t)
+{
+	return (struct dns_found){ .ips = t->ips, .n = t->n_ips, .net6 = &z->net6, .ipv6_only = z->ipv6_only };
+}
+
+static bool find_srv_target(struct dns_zone *const *zones, size_t n, const char *name, struct dns_found *out)
+{
+	const struct dns_zone *z = NULL;
+	const char *dot = strchr(name, '.');
+	const struct zone_service *s = dot ? find_service(zones, n, dot + 1, &z) : NULL;
+	if (!s)
+		return false;
+
+	size_t len = (size_t)(dot - name);
+	for (const struct zone_task *t = s->tasks; t < s->tasks + s->n; t++)
+		if (strlen(t->label) == len && !memcmp(t->label, name, len)) {
+			*out = addresses_of(z, t);
+			return true;
+		}
+	return false;
+}
+
 enum dns_outcome dns_lookup_from(struct dns_zone *const *zones, size_t n, const service_id *caller, const char *name,
                                  struct dns_found *out)
 {
 	enum dns_outcome outcome = find_from(zones, n, caller, name, out);
+	if (outcome == DNS_FOUND || find_srv_target(zones, n, name, out))
+		return DNS_FOUND;
+
 	bool has_wildcards = false;
-	for (size_t i = 0; i < n && outcome == DNS_UNKNOWN; i++)
+	for (size_t i = 0; i < n; i++)
 		has_wildcards |= zones[i]->has_wildcards;
 	if (!has_wildcards || strlen(name) > ZONE_NAME_MAX)
 		return outcome;
@@ -145,6 +188,53 @@ enum dns_outcome dns_lookup_from(struct dns_zone *const *zones, size_t n, const 
 		outcome = find_from(zones, n, caller, wildcard, out);
 	}
 	return outcome;
+}
+
+/* Returns the length of "_http._tcp." at the start of the name, or 0. */
+static size_t port_name_len(const char *name)
+{
+	const char *protocol = *name == '_' ? strchr(name, '.') : NULL;
+	const char *end = protocol && protocol[1] == '_' ? strchr(protocol + 1, '.') : NULL;
+	return end ? (size_t)(end + 1 - name) : 0;
+}
+
+/* port: 0 for those that each task listens on. */
+static void add_srvs(const struct dns_zone *z, const struct zone_service *s, const char *domain, uint16_t port,
+                     struct dns_srvs *out)
+{
+	for (const struct zone_task *t = s->tasks; t < s->tasks + s->n; t++) {
+		const uint16_t *ports = port ? &port : t->ports;
+		size_t n_ports = port ? 1 : t->n_ports;
+		for (size_t i = 0; t->is_listed && i < n_ports; i++)
+			vec_push(out, ((struct dns_srv){ t->label, domain, ports[i], addresses_of(z, t) }));
+	}
+}
+
+enum dns_outcome dns_lookup_srv(struct dns_zone *const *zones, size_t n, const service_id *caller, const char *name,
+                                struct dns_found *service, struct dns_srvs *out)
+{
+	size_t named = port_name_len(name);
+	if (dns_lookup_from(zones, n, caller, name + named, service) != DNS_FOUND || !service->services)
+		return DNS_UNKNOWN;
+	if (!named && service->is_domain)
+		return DNS_UNKNOWN;
+
+	bool has_port = !named;
+	for (const char *domain = service->services; *domain; domain += strlen(domain) + 1) {
+		char key[2 * ZONE_NAME_MAX + 1];
+		const struct dns_zone *z = NULL;
+		const struct zone_service *s = find_service(zones, n, domain, &z);
+		snprintf(key, sizeof(key), "%.*s%s", (int)named, name, domain);
+		const char *port = s && named ? zone_get(z, z->ports, key) : NULL;
+		if (!s || (named && !port))
+			continue;
+
+		has_port = true;
+		add_srvs(z, s, domain, port ? (uint16_t)strtoul(port, NULL, 10) : 0, out);
+	}
+	if (has_port)
+		return DNS_FOUND;
+	return service->is_domain ? DNS_UNKNOWN : DNS_ABSENT;
 }
 
 static bool in_subnet(const struct dns_zone *z, const struct ip_addr *ip)

@@ -8,7 +8,8 @@
  *         other; a task's own names, and its host name unless a service has that -> its address, whatever its state.
  *         A task that has not started has its host name only while no started one has it. Members have the names of
  *         docs/reference/members.md. All of them also with ".<network name>". An alias "*.x" stands for all
- *         names that end with ".x" and are not known otherwise.
+ *         names that end with ".x" and are not known otherwise. A service also has its name below .internal, which is
+ *         the domain of the targets of its SRV records (docs/reference/names.md).
  */
 #pragma once
 
@@ -48,8 +49,9 @@ struct dns_found {
 	bool ipv6_only; /* nobody there has the IPv4 addresses */
 	const char *ptr;
 	const service_id *asleep; /* the name is of this service, which a lookup wakes; else NULL */
-	uint32_t rank;            /* as in dp_member */
-	bool is_domain;           /* It is an alias with a dot, for which the outside may have other records. */
+	const char *services; /* the names below .internal of the services that have it, as in zone_name; may be NULL */
+	uint32_t rank;        /* as in dp_member */
+	bool is_domain;       /* It is an alias with a dot, for which the outside may have other records. */
 };
 enum dns_outcome {
 	DNS_UNKNOWN, /* not a name of these networks: upstream resolvers have to be asked */
@@ -66,4 +68,18 @@ enum dns_outcome dns_lookup_from(struct dns_zone *const *zones, size_t n, const 
                                  struct dns_found *out);
 enum dns_outcome dns_lookup_ptr(struct dns_zone *const *zones, size_t n, const struct ip_addr *ip,
                                 struct dns_found *out);
+
+/* An SRV record, whose target is "<label>.<domain>"; borrowed from the zone. */
+struct dns_srv {
+	const char *label, *domain;
+	uint16_t port;
+	struct dns_found addrs; /* of the target */
+};
+struct dns_srvs VEC(struct dns_srv);
+/*
+ * Adds the SRV records of "SERVICE" or "_PORT._PROTOCOL.SERVICE" to out; service gets what SERVICE is. DNS_ABSENT: the
+ * service has no port of that name. DNS_UNKNOWN: the name is neither, or the outside may have its records.
+ */
+enum dns_outcome dns_lookup_srv(struct dns_zone *const *zones, size_t n, const service_id *caller, const char *name,
+                                struct dns_found *service, struct dns_srvs *out);
 bool dns_zone_internal(const struct dns_zone *z);

@@ -21,11 +21,26 @@ struct zone_table {
 };
 
 struct zone_name {
-	uint32_t asleep_at; /* of the id of the service that a lookup wakes; 0: none */
-	uint32_t rank;      /* as in dp_member; 0 for other names */
-	uint32_t is_domain; /* as in dns_found */
+	uint32_t asleep_at;   /* of the id of the service that a lookup wakes; 0: none */
+	uint32_t rank;        /* as in dp_member; 0 for other names */
+	uint32_t is_domain;   /* as in dns_found */
+	uint32_t services_at; /* of keys of dns_zone.services, one after the other, and then an empty one; 0: none */
 	uint32_t n;
 	struct ip_addr ips[];
+};
+
+/* A task or a member, as the target of SRV records. */
+struct zone_task {
+	char label[64];
+	struct ip_addr ips[2];
+	uint8_t n_ips, n_ports;
+	uint16_t ports[DP_LISTENERS_MAX]; /* It listens on these, by TCP. */
+	bool is_listed;                   /* Otherwise only its name resolves. */
+};
+struct zone_service {
+	uint32_t rank; /* as in dp_member; 0 without members */
+	uint32_t n;
+	struct zone_task tasks[];
 };
 
 struct dns_zone {
@@ -42,6 +57,8 @@ struct dns_zone {
 	struct zone_table asleep;     /* ids of the services that a lookup wakes */
 	struct zone_table stateful;   /* ids of the services whose tasks are peers */
 	struct zone_table peer_names; /* the names that have other addresses for peers -> struct zone_name */
+	struct zone_table services;   /* "db.shop.internal" -> struct zone_service */
+	struct zone_table ports;      /* "_http._tcp.db.shop.internal" -> the port, as text */
 	struct zone_table stack_of;   /* service id -> name of its stack */
 	struct zone_table stacks; /* stack -> offset of the zone of its services alone; 0 if this zone has no others */
 };
@@ -49,6 +66,17 @@ struct dns_zone {
 static inline size_t zone_aligned(size_t n)
 {
 	return (n + ZONE_ALIGN - 1) / ZONE_ALIGN * ZONE_ALIGN;
+}
+
+/* Returns the FNV-1a of a key, and in the same pass its length. */
+static inline uint32_t zone_hash(const char *key, size_t *len)
+{
+	uint32_t hash = 2166136261u;
+	size_t n = 0;
+	for (; key[n]; n++)
+		hash = (hash ^ (uint8_t)key[n]) * 16777619u;
+	*len = n;
+	return hash;
 }
 
 /* Borrows the value of key; NULL: the table does not have it. */

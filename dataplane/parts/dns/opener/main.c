@@ -7,6 +7,7 @@
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
+#include <sys/mman.h>
 
 #include "base/core/mem.h"
 #include "base/os/clock.h"
@@ -20,6 +21,8 @@ struct opener {
 	int home; /* the node's network namespace */
 	bool has_daemon;
 	struct dns_upstreams host;
+	struct dns_opener_forward *forwards; /* mapped */
+	size_t n_forwards;
 	struct map askers; /* task id -> struct asker */
 	size_t opened;     /* since the last DNS_OPENER_BUSY */
 	int64_t slice_end;
@@ -37,9 +40,23 @@ static void set_asker(struct opener *o, const struct dns_opener_order *order, in
 	CLEAN_FREE struct asker *old = map_del(&o->askers, order->task.s);
 	if (old)
 		close(old->netns);
-	if (order->servers.n)
+	if (netns >= 0)
 		*MAP_ENSURE(&o->askers, order->task.s, struct asker) =
 			(struct asker){ netns, order->servers, order->restricted };
+}
+
+static void set_forwards(struct opener *o, size_t n, int fd)
+{
+	if (o->n_forwards)
+		munmap(o->forwards, o->n_forwards * sizeof(*o->forwards));
+	o->n_forwards = n;
+	if (!n)
+		return;
+
+	o->forwards = mmap(NULL, n * sizeof(*o->forwards), PROT_READ, MAP_PRIVATE, fd, 0);
+	if (o->forwards == MAP_FAILED)
+		_exit(1); /* The next one gets all orders again. */
+	close(fd);
 }
 
 static void take_order(struct opener *o)
@@ -53,17 +70,34 @@ static void take_order(struct opener *o)
 		o->host = order.servers;
 	else if (order.kind == DNS_OPENER_TASK)
 		set_asker(o, &order, fds[0]);
+	else if (order.kind == DNS_OPENER_FORWARDS)
+		set_forwards(o, order.n_forwards, fds[0]);
 	else
 		tell(DNS_OPENER_ALIVE);
 }
 
+/* task may be NULL. Returns NULL if the domain has other servers by now. */
+static const struct dns_upstreams *servers_for(const struct opener *o, const struct asker *task,
+                                               const struct dns_ask *ask)
+{
+	if (!ask->forward)
+		return task ? &task->servers : &o->host;
+
+	for (size_t i = 0; i < o->n_forwards; i++)
+		if (o->forwards[i].id == ask->forward)
+			return &o->forwards[i].servers;
+	return NULL;
+}
+
 static int open_one(const struct opener *o, const struct dns_ask *ask)
 {
-	if (ID_EMPTY(ask->task))
-		return o->host.n ? way_from_here(&o->host.v[ask->server % o->host.n], ask) : -ENOENT;
+	const struct asker *task = ID_EMPTY(ask->task) ? NULL : map_get(&o->askers, ask->task.s);
+	const struct dns_upstreams *all = servers_for(o, task, ask);
+	if ((!task && !ID_EMPTY(ask->task)) || !all || !all->n)
+		return -ENOENT;
 
-	const struct asker *task = map_get(&o->askers, ask->task.s);
-	return task ? way_from_task(task, o->home, ask) : -ENOENT;
+	const struct dns_upstream *to = &all->v[ask->server % all->n];
+	return task ? way_from_task(task, o->home, to, ask) : way_from_here(to, ask);
 }
 
 /* A resolver that was taken over must not flood a server. */

@@ -73,9 +73,8 @@ static int open_in_task(const struct asker *task, const struct dns_upstream *to,
 	return lacks_ipv6 && (ip_addr_is_loopback(&to->ip) || route_to(&outside) == ROUTE_GIVEN) ? BY_NODE : fd;
 }
 
-int way_from_task(const struct asker *task, int home, const struct dns_ask *ask)
+int way_from_task(const struct asker *task, int home, const struct dns_upstream *to, const struct dns_ask *ask)
 {
-	const struct dns_upstream *to = &task->servers.v[ask->server % task->servers.n];
 	if (setns(task->netns, CLONE_NEWNET))
 		return -errno;
 

@@ -36,7 +36,8 @@ static void fwd_append(struct resolver *s, struct fwd *f)
 		s->unasked = f;
 }
 
-static struct fwd *fwd_new(struct resolver *s, struct task *t, const uint8_t *msg, const struct dns_query *q)
+static struct fwd *fwd_new(struct resolver *s, struct task *t, const uint8_t *msg, const struct dns_query *q,
+                           const struct way *way)
 {
 	struct fwd *f = XNEW(struct fwd);
 	f->src = (struct src){ SRC_FWD, -1 };
@@ -44,7 +45,7 @@ static struct fwd *fwd_new(struct resolver *s, struct task *t, const uint8_t *ms
 	f->q = *q;
 	f->edns = q->edns;
 	f->len = dns_ask_build(msg, q, f->edns, f->msg);
-	f->servers = *dns_servers_of(s, t);
+	f->way = *way;
 	t->n_forwards++;
 	s->n_forwards++;
 	fwd_append(s, f);
@@ -59,6 +60,7 @@ void dns_fwd_free(struct resolver *s, struct fwd *f)
 	s->n_forwards--;
 	buf_fini(&f->in);
 	buf_fini(&f->truncated);
+	free(f->record);
 	free(f);
 }
 
@@ -82,11 +84,19 @@ static void fwd_answer(struct resolver *s, struct fwd *f, uint8_t *msg, size_t n
 	if (f->task->dead)
 		return;
 
-	dns_note_answer(s, f->task, &f->q, msg, FROM_UPSTREAM, now);
-	dns_note_forwarded(s, f->task, &f->q, f->servers.keys[f->server], msg[3] & 15, answered, now);
-	dns_note_addresses(s, f->task, &f->q, msg, n, now);
-	n = dns_pass_on(f->msg, &f->q, msg, n, f->conn ? DNS_TCP_MAX : f->q.udp_size);
-	dns_send_granted(s, f->task, f->conn, &f->client, &f->q, msg, n);
+	/* The silence of a domain's server says nothing about the task's other lookups. */
+	if (!f->way.servers.forward)
+		dns_note_forwarded(s, f->task, &f->q, f->way.servers.keys[f->server], msg[3] & 15, answered, now);
+
+	const struct dns_query *q = f->record ? &f->record->q : &f->q;
+	size_t limit = f->conn ? DNS_TCP_MAX : q->udp_size;
+	if (f->record)
+		n = dns_pass_on_addresses(f->record->msg, q, &f->q, msg, n, limit);
+	dns_note_answer(s, f->task, q, msg, FROM_UPSTREAM, now);
+	dns_note_addresses(s, f->task, q, msg, n, now);
+	if (!f->record)
+		n = dns_pass_on(f->msg, q, msg, n, limit);
+	dns_send_granted(s, f->task, f->conn, &f->client, q, msg, n);
 }
 
 static uint8_t answer[DNS_TCP_MAX]; /* It is too big for the stack. */
@@ -150,7 +160,7 @@ static void fwd_next(struct resolver *s, struct fwd *f, int64_t now)
 		dns_src_close(s, &f->src);
 		f->awaits_pair = true;
 		f->due = now + PAIR_POLL_NS;
-	} else if (f->tries >= f->servers.n) {
+	} else if (f->tries >= f->way.servers.n) {
 		fwd_fail(s, f, now);
 	} else {
 		f->tries++;
@@ -166,7 +176,7 @@ static void probe(struct resolver *s, const struct fwd *of, unsigned server, enu
 	if (dns_query_parse(question, sizeof(question), &q))
 		return;
 
-	struct fwd *f = fwd_new(s, of->task, question, &q);
+	struct fwd *f = fwd_new(s, of->task, question, &q, &of->way);
 	f->purpose = purpose;
 	fwd_try(s, f, server, now);
 }
@@ -174,27 +184,44 @@ static void probe(struct resolver *s, const struct fwd *of, unsigned server, enu
 /* A question shows whether a server that is down is back, and a handshake whether its machine is there. */
 static void check_server(struct resolver *s, const struct fwd *of, unsigned server, int64_t now)
 {
-	if (!dns_health_claim_check(dns_health(s, &of->servers, server, now), now))
+	if (!dns_health_claim_check(dns_health(s, &of->way.servers, server, now), now))
 		return;
 
 	probe(s, of, server, FWD_PROBE, now);
-	if (server + 1 < of->servers.n)
+	if (server + 1 < of->way.servers.n)
 		probe(s, of, server, FWD_HANDSHAKE, now);
+}
+
+static struct fwd *fwd_for_client(struct resolver *s, struct task *t, const uint8_t *msg, const struct dns_query *q)
+{
+	uint8_t target_msg[DNS_ASK_MAX];
+	struct dns_query target;
+	bool has_target = q->target && dns_query_of_target(q, &target, target_msg);
+	const struct way way = dns_way_of(s, t, has_target ? &target : q);
+	if (!has_target)
+		return fwd_new(s, t, msg, q, &way);
+
+	struct fwd *f = fwd_new(s, t, target_msg, &target, &way);
+	f->record = XNEW(struct record_question);
+	f->record->q = *q;
+	f->record->q.target = NULL; /* The table may be replaced before the answer comes. */
+	dns_ask_build(msg, q, false, f->record->msg);
+	return f;
 }
 
 void dns_fwd_start(struct resolver *s, struct task *t, struct conn *c, const struct sockaddr_in *client,
                    const uint8_t *msg, const struct dns_query *q, int64_t now)
 {
-	struct fwd *f = fwd_new(s, t, msg, q);
+	struct fwd *f = fwd_for_client(s, t, msg, q);
 	f->conn = c;
 	if (client)
 		f->client = *client;
 	dns_count(s, DNS_N_FORWARDED);
 	fwd_next(s, f, now);
 
-	for (unsigned i = 0; i < f->servers.n; i++) {
-		struct dns_server_tally *h = dns_health(s, &f->servers, i, now);
-		if (dns_asks_outside_host(q))
+	for (unsigned i = 0; i < f->way.servers.n; i++) {
+		struct dns_server_tally *h = dns_health(s, &f->way.servers, i, now);
+		if (dns_asks_outside_host(&f->q))
 			h->needed_at = now;
 		if (h->down_since)
 			check_server(s, f, i, now);
@@ -203,7 +230,7 @@ void dns_fwd_start(struct resolver *s, struct task *t, struct conn *c, const str
 
 static void mark_down(struct resolver *s, const struct fwd *f, int64_t now)
 {
-	struct dns_server_tally *h = dns_health(s, &f->servers, f->server, now);
+	struct dns_server_tally *h = dns_health(s, &f->way.servers, f->server, now);
 	if (!h->down_since)
 		h->down_since = now;
 }
@@ -211,27 +238,27 @@ static void mark_down(struct resolver *s, const struct fwd *f, int64_t now)
 /* The questions that wait for the server of f get less time, or their whole time back. */
 static void set_gone(struct resolver *s, const struct fwd *f, bool gone, int64_t now)
 {
-	struct dns_server_tally *h = dns_health(s, &f->servers, f->server, now);
+	struct dns_server_tally *h = dns_health(s, &f->way.servers, f->server, now);
 	uint64_t key = h->head.key;
 	if (h->is_gone == gone)
 		return;
 
 	h->is_gone = gone;
 	for (struct fwd *other = s->fwd_head; other; other = other->next)
-		if (other->purpose == FWD_CLIENT && other->src.fd >= 0 && other->servers.keys[other->server] == key)
+		if (other->purpose == FWD_CLIENT && other->src.fd >= 0 && other->way.servers.keys[other->server] == key)
 			other->due = other->sent_at + dns_health_patience(s, other);
 }
 
 static void end_handshake(struct resolver *s, struct fwd *f, bool reached, int64_t now)
 {
 	fwd_finish(s, f);
-	set_gone(s, f, !reached && dns_health(s, &f->servers, f->server, now)->down_since, now);
+	set_gone(s, f, !reached && dns_health(s, &f->way.servers, f->server, now)->down_since, now);
 }
 
 static void note_loss(struct resolver *s, const struct fwd *f, int64_t now)
 {
 	if (f->purpose == FWD_CLIENT)
-		dns_health(s, &f->servers, f->server, now)->losses++;
+		dns_health(s, &f->way.servers, f->server, now)->losses++;
 }
 
 /* The server's port is closed, or there is no way to it. A server may do without TCP. */
@@ -248,8 +275,11 @@ static void fwd_refused(struct resolver *s, struct fwd *f, int64_t now)
 
 static void put_ask(const struct fwd *f, struct dns_ask *out)
 {
-	*out = (struct dns_ask){ .server = (uint8_t)f->server, .tcp = f->tcp, .len = (uint16_t)f->len };
-	if (f->task->own.n) {
+	*out = (struct dns_ask){ .forward = f->way.servers.forward,
+		                 .server = f->way.to[f->server].index,
+		                 .tcp = f->tcp,
+		                 .len = (uint16_t)f->len };
+	if (f->way.to[f->server].from_task) {
 		out->task = f->task->id;
 		out->internal = dns_only_internal(f->task);
 	}
@@ -344,7 +374,7 @@ static bool fwd_again(struct resolver *s, struct fwd *f, const struct dns_respon
 	}
 
 	bool failed = rcode == DNS_SERVFAIL || rcode == DNS_NOTIMP || rcode == DNS_REFUSED || r->lame;
-	bool has_next = f->tries < f->servers.n;
+	bool has_next = f->tries < f->way.servers.n;
 	if (!failed || !(f->truncated.len || has_next))
 		return false;
 
@@ -363,7 +393,7 @@ static void cache_answer(struct resolver *s, const struct fwd *f, struct dns_res
 
 	if (stands_in)
 		r.ttl = MIN(r.ttl, STAND_IN_TTL_S);
-	dns_cache_put(s->cache, &f->q, f->servers.scope, answer, n, &r, now / NS_PER_SEC);
+	dns_cache_put(s->cache, &f->q, f->way.servers.scope, answer, n, &r, now / NS_PER_SEC);
 }
 
 /*
@@ -496,7 +526,7 @@ static void fwd_timeout(struct resolver *s, struct fwd *f, int64_t now)
 
 	if (f->src.fd >= 0) {
 		note_loss(s, f, now);
-		if (dns_health(s, &f->servers, f->server, now)->answered_at < f->sent_at)
+		if (dns_health(s, &f->way.servers, f->server, now)->answered_at < f->sent_at)
 			mark_down(s, f, now);
 	}
 	fwd_next(s, f, now);

@@ -29,15 +29,15 @@ int64_t dns_health_whole_time(const struct resolver *s, const struct task *t)
 
 static bool has_later_server_up(const struct resolver *s, const struct fwd *f)
 {
-	for (unsigned i = f->server + 1; i < f->servers.n; i++)
-		if (!health_get(s, &f->servers, i).down_since)
+	for (unsigned i = f->server + 1; i < f->way.servers.n; i++)
+		if (!health_get(s, &f->way.servers, i).down_since)
 			return true;
 	return false;
 }
 
 int64_t dns_health_patience(const struct resolver *s, const struct fwd *f)
 {
-	bool is_gone = health_get(s, &f->servers, f->server).is_gone;
+	bool is_gone = health_get(s, &f->way.servers, f->server).is_gone;
 	if (is_gone && f->purpose == FWD_CLIENT && has_later_server_up(s, f))
 		return GONE_NS;
 	return dns_health_whole_time(s, f->task);
@@ -46,7 +46,7 @@ int64_t dns_health_patience(const struct resolver *s, const struct fwd *f)
 bool dns_health_earlier_stay_down(const struct resolver *s, const struct fwd *f, int64_t now)
 {
 	for (unsigned i = 0; i < f->server; i++) {
-		int64_t since = health_get(s, &f->servers, i).down_since;
+		int64_t since = health_get(s, &f->way.servers, i).down_since;
 		if (!since || now - since < dns_health_whole_time(s, f->task))
 			return false;
 	}
@@ -55,7 +55,7 @@ bool dns_health_earlier_stay_down(const struct resolver *s, const struct fwd *f,
 
 void dns_health_answered(struct resolver *s, const struct fwd *f, int64_t now)
 {
-	struct dns_server_tally *h = dns_health(s, &f->servers, f->server, now);
+	struct dns_server_tally *h = dns_health(s, &f->way.servers, f->server, now);
 
 	h->answers += f->purpose == FWD_CLIENT;
 	h->answered_at = now;

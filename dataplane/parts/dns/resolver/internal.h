@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: what the files of the resolver share. Each calls only those declared above it: io.c (sockets), notes.c (what it
- *       remembers of answers), answer.c (answers from zones and cache), held.c (answers that wait for the daemon), health.c
+ *       remembers of answers), servers.c (whom to ask), answer.c (answers from zones, records and cache), held.c (answers that wait for the daemon), health.c
  *       (which servers answer), pairs.c (the two questions for a host), forward.c (questions to those), orders.c (the daemon's messages), conn.c (clients that ask
  *       over TCP), main.c (the loop).
  */
@@ -15,6 +15,7 @@
 #include "dataplane/parts/dns/cache.h"
 #include "dataplane/parts/dns/messages.h"
 #include "dataplane/parts/dns/chain.h"
+#include "dataplane/parts/dns/table.h"
 
 #define BATCHES_MAX 8 /* requests for sockets that the opener has not answered yet */
 
@@ -38,7 +39,7 @@ struct task {
 	struct dns_zone **zones; /* of those networks that have one */
 	size_t n_zones;
 	size_t n_conns, n_forwards;
-	bool holds, internal;               /* as in dns_order_task */
+	bool holds, internal, peer;         /* as in dns_order_task */
 	struct held *held_head, *held_tail; /* oldest first */
 	size_t held_bytes;
 	bool dead; /* its sockets are closed, and it is freed after this round of events */
@@ -60,6 +61,21 @@ enum fwd_purpose {
 	FWD_HANDSHAKE, /* It shows whether the machine of its server answers a SYN. */
 };
 
+/* The upstream servers that a task asks for a name. */
+struct way {
+	struct dns_servers servers;
+	struct {
+		uint8_t index;  /* as in dns_ask */
+		bool from_task; /* Otherwise the node asks it. */
+	} to[DNS_UPSTREAMS_MAX];
+};
+
+/* A client's question for a record whose target is an outside name. */
+struct record_question {
+	struct dns_query q;
+	uint8_t msg[DNS_ASK_MAX];
+};
+
 /* One question for the upstream servers. It has one try at a time. */
 struct fwd {
 	struct src src;
@@ -70,8 +86,9 @@ struct fwd {
 	struct dns_query q;
 	uint8_t msg[DNS_ASK_MAX]; /* as it is asked; its question is the client's, letter by letter */
 	size_t len;
-	bool edns; /* with an OPT record of ours */
-	struct dns_servers servers;
+	bool edns;                      /* with an OPT record of ours */
+	struct record_question *record; /* If it is not NULL, q asks for its target. */
+	struct way way;
 	unsigned tries;
 	unsigned declined;    /* So many servers have answered that they do not serve such a name. */
 	bool left;            /* A try has had a socket. */
@@ -98,13 +115,14 @@ struct resolver {
 	int epfd;
 	struct src orders, opener, signal; /* A channel whose other end has gone has the fd -1. */
 	struct dns_shared *shared;
-	uint64_t version;   /* of the orders that it has applied */
-	uint64_t nonce;     /* that the daemon waits for; 0: none */
-	bool stays;         /* as in dns_order_host */
-	bool retired;       /* Another resolver has taken over, so this one reads no new questions. */
-	int64_t release_at; /* Without a daemon, held answers leave at this time. It is 0 afterwards. */
-	struct map zones;   /* network id -> struct dns_zone, mapped */
-	struct map tasks;   /* id -> struct task */
+	uint64_t version;        /* of the orders that it has applied */
+	uint64_t nonce;          /* that the daemon waits for; 0: none */
+	bool stays;              /* as in dns_order_host */
+	bool retired;            /* Another resolver has taken over, so this one reads no new questions. */
+	int64_t release_at;      /* Without a daemon, held answers leave at this time. It is 0 afterwards. */
+	struct map zones;        /* network id -> struct dns_zone, mapped */
+	struct map tasks;        /* id -> struct task */
+	struct dns_table *table; /* mapped; may be NULL */
 	struct task *graves;
 	struct map woken;             /* service id -> when it was last added to wakes */
 	struct VEC(service_id) wakes; /* that the daemon has not heard yet */
@@ -144,9 +162,12 @@ static inline bool dns_has_daemon(const struct resolver *s)
 	return s->orders.fd >= 0;
 }
 
-static inline const struct dns_servers *dns_servers_of(const struct resolver *s, const struct task *t)
+static inline bool dns_task_is_on(const struct task *t, const network_id *network)
 {
-	return t->own.n ? &t->own : &s->host;
+	for (size_t i = 0; i < t->n_networks; i++)
+		if (ID_EQ(t->networks[i], *network))
+			return true;
+	return false;
 }
 
 /* ---- io.c */
@@ -180,9 +201,14 @@ void dns_names_of_chain(const struct resolver *s, const struct task *t, const st
 void dns_note_addresses(struct resolver *s, const struct task *t, const struct dns_query *q, const uint8_t *answer,
                         size_t n, int64_t now);
 
-/* ---- answer.c */
+/* ---- servers.c */
 
 bool dns_only_internal(const struct task *t);
+/* It has no servers if the task can reach none of those that have the name. */
+struct way dns_way_of(const struct resolver *s, const struct task *t, const struct dns_query *q);
+
+/* ---- answer.c */
+
 /*
  * Writes the answer to out (limit bytes, over UDP the client's). V_FORWARD: upstream resolvers have to be asked;
  * V_DROP: there is no answer. V_HOLD: the answer has to leave by dns_send_granted.
@@ -192,6 +218,12 @@ enum dns_verdict dns_handle(struct resolver *s, struct task *t, const uint8_t *m
                             size_t limit, bool tcp, uint8_t *out, size_t *out_len, int64_t now);
 /* Makes an answer of an upstream server or the cache one of limit bytes for the client's question. Returns its length. */
 size_t dns_pass_on(const uint8_t *question, const struct dns_query *q, uint8_t *msg, size_t n, size_t limit);
+/*
+ * The same for an answer to asked, which is the query for the target of the client's record. The client gets the addresses
+ * under the record's name.
+ */
+size_t dns_pass_on_addresses(const uint8_t *question, const struct dns_query *q, const struct dns_query *asked,
+                             uint8_t *msg, size_t n, size_t limit);
 
 /* ---- held.c */
 

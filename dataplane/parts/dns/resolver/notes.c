@@ -67,10 +67,13 @@ static const char *domain_of_service(const char *name)
 	return dot ? dot + 1 : "";
 }
 
-/* Adds the names that the question's own stands for. */
+/* Adds the names that the question's own stands for. Their servers have no say in the addresses of a record. */
 static void add_origins(const struct resolver *s, const struct task *t, const struct dns_chain *c, int64_t now,
                         struct str_list *out)
 {
+	if (c->is_record)
+		return;
+
 	dns_target_names(&s->shared->memory.targets, &t->service, c->names.v[0], now, out);
 	add_host_name(out, domain_of_service(c->names.v[0]));
 }

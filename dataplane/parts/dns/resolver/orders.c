@@ -28,23 +28,22 @@ static void find_zones(const struct resolver *s, struct task *t)
 	}
 }
 
-static bool is_on(const struct task *t, const network_id *network)
-{
-	for (size_t i = 0; i < t->n_networks; i++)
-		if (ID_EQ(t->networks[i], *network))
-			return true;
-	return false;
-}
-
 static void set_zone(struct resolver *s, const struct dns_order_zone *o, int fd)
 {
 	struct dns_zone *old =
 		o->size ? map_put(&s->zones, o->network.s, map_file(fd, o->size)) : map_del(&s->zones, o->network.s);
 	MAP_FOREACH(&s->tasks, e)
-		if (is_on(e->value, &o->network))
+		if (dns_task_is_on(e->value, &o->network))
 			find_zones(s, e->value);
 	if (old)
 		munmap(old, dns_zone_size(old));
+}
+
+static void set_table(struct resolver *s, size_t size, int fd)
+{
+	if (s->table)
+		munmap(s->table, s->table->size);
+	s->table = size ? map_file(fd, size) : NULL;
 }
 
 void dns_task_bury(struct resolver *s, struct task *t)
@@ -109,6 +108,7 @@ static void set_task(struct resolver *s, const struct dns_order_task *o, const i
 	t->key = o->key;
 	t->holds = o->holds;
 	t->internal = o->internal;
+	t->peer = o->peer;
 	t->n_networks = o->n_networks;
 	free(t->networks);
 	t->networks = xmemdup(o->networks, o->n_networks * sizeof(*o->networks));
@@ -164,6 +164,9 @@ static void take_order(struct resolver *s, int64_t now)
 		return;
 	case DNS_ORDER_ZONE:
 		set_zone(s, &o.zone, fds[0]);
+		return;
+	case DNS_ORDER_TABLE:
+		set_table(s, o.table_size, fds[0]);
 		return;
 	case DNS_ORDER_TASK:
 		set_task(s, &o.task, fds);

@@ -7,12 +7,12 @@
 
 static bool has_later_server(const struct fwd *f)
 {
-	return f->tries && f->tries < f->servers.n;
+	return f->tries && f->tries < f->way.servers.n;
 }
 
 static uint64_t hash_of(const struct fwd *f)
 {
-	return hash64(f->q.wire, f->q.wire_len) ^ f->servers.keys[f->server];
+	return hash64(f->q.wire, f->q.wire_len) ^ f->way.servers.keys[f->server];
 }
 
 /* The other question may wait for its whole time after the cache has given the last answer. */
