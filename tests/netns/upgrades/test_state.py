@@ -148,6 +148,8 @@ def test_a_state_of_each_level_opens(fresh_lab):
             have["identities"] = identities(lab)
         if "mounts" in want:
             have["mounts"] = mounts(lab)
+        if "dns" in want:
+            have["dns"] = lab.get(1, "/_mesh/dns")
         if "kept address" in want:
             have["kept address"] = kept_address(lab)
         for kind, objects in want.items():
@@ -302,6 +304,12 @@ def make(level):
             ctl("service", "rm", "reader")
             wait_for(lambda: not lab.get(1, "/containers/json") and UNWRITTEN in ctl("volume", "ls").stdout, 30, "the tasks to be gone")
             more["mounts"] = mounts(lab)
+        if level >= 25:
+            ctl("dns", "add", "nas.corp.test", "192.0.2.7", "2001:db8::7")
+            ctl("dns", "add", "front", "web.internal", "--network", "shop")
+            ctl("dns", "forward", "corp.test", "127.0.0.1#9")
+            ctl("service", "create", "-d", "--name", "found", "--network", "shop", "--replicas", "0", "--label", "mesh.srv=metrics:9100", IMAGE)
+            more["dns"] = lab.get(1, "/_mesh/dns")
         with open(f"{STATE}/level-{level}.json", "w") as f:
             json.dump({**kept(lab), **more}, f, indent=1, sort_keys=True)
             f.write("\n")
