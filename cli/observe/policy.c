@@ -80,10 +80,10 @@ static const struct command sub_ls = {
 	.name = "ls",
 	.alias = "list",
 	.summary = "List who may connect with whom",
-	.more = "CALLED BY and CALLS name services, @stacks, addresses and dns:hosts, with :PORT if only that\n"
-		"port of the called end is open. Everybody: whoever shares a network, and clients of published\n"
-		"ports, unless a rule of their own forbids it. WITHOUT EFFECT lists parts of the labels that\n"
-		"let nobody through, such as the name of a service that does not exist.",
+	.more = "CALLED BY and CALLS name services, @stacks, vpn:peers, addresses and dns:hosts, with :PORT if\n"
+		"only that port of the called end is open. Everybody: whoever shares a network, and clients of\n"
+		"published ports, unless a rule of their own forbids it. WITHOUT EFFECT lists parts of the labels\n"
+		"that let nobody through, such as the name of a service that does not exist.",
 	FLAGS(ls_flags),
 	.run = run_ls,
 	.example = "  meshctl policy ls --all\n  meshctl policy --format '{{.Name}}: {{.CalledBy}}'",
@@ -138,7 +138,7 @@ static const struct command sub_test = {
 	.name = "test",
 	.usage = "FROM TO[:PORT]",
 	.summary = "Say whether one may connect with the other, and which rule decides",
-	.more = "FROM and TO are services, addresses, or 'outside': everybody outside the cluster's networks.\n"
+	.more = "FROM and TO are services, vpn:PEER, addresses, or 'outside': all outside the cluster's networks.\n"
 		"TO may also be dns:NAME, a host outside the cluster. The name is not looked up: the nodes\n"
 		"say which addresses they have given FROM for it. Without any, a yes says what it assumes.\n"
 		"PORT is the port that the called task listens on, not the published one. Without it, the\n"
@@ -153,6 +153,7 @@ static const struct command sub_test = {
 	.comp = "service",
 	.example = "  meshctl policy test web db:5432\n"
 		   "  meshctl policy test 192.0.2.7 web:80        # a client of a published port\n"
+		   "  meshctl policy test vpn:laptop db:5432      # a peer of the VPN\n"
 		   "  meshctl policy test web outside:443         # a server outside\n"
 		   "  meshctl policy test web dns:api.pay.example:443",
 };

@@ -10,6 +10,7 @@
 #define PORTS_MAX 4
 #define PARTS_MAX 64 /* of a label */
 #define HOST_PREFIX "dns:"
+#define PEER_PREFIX "vpn:"
 
 struct proposal {
 	const json_t *service, *calls;
@@ -95,7 +96,7 @@ static int by_text(const void *a, const void *b)
 /* An address is that of a container run by hand, which no rule can name. */
 static bool is_address(const char *who)
 {
-	return strpbrk(who, ".:") != NULL && !starts_with(who, HOST_PREFIX);
+	return strpbrk(who, ".:") != NULL && !starts_with(who, HOST_PREFIX) && !starts_with(who, PEER_PREFIX);
 }
 
 static void put_comments(const struct proposal *p, json_t *peers, struct buf *out)

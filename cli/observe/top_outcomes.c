@@ -15,21 +15,29 @@ static bool was_lately(const json_t *task, int64_t at_ms)
 	return at_ms && (double)ji(task, "Now") - (double)at_ms < LATELY_MS;
 }
 
+/* A peer of the VPN has no socket in the cluster, so only the called task counts its calls. */
+static bool is_from_vpn(const json_t *call)
+{
+	return jb(call, "Inbound") && streq(js(call, "Kind"), "service") && starts_with(js(call, "Peer"), "vpn:");
+}
+
 static const json_t *same_call(const json_t *task, const json_t *call)
 {
 	const json_t *c;
 	size_t i;
 	json_array_foreach(jo(task, "Calls"), i, c)
-		if (!jb(c, "Inbound") && ji(c, "Port") == ji(call, "Port") && streq(js(c, "Peer"), js(call, "Peer")) &&
-		    streq(js(c, "Kind"), js(call, "Kind")))
+		if (jb(c, "Inbound") == jb(call, "Inbound") && ji(c, "Port") == ji(call, "Port") &&
+		    streq(js(c, "Peer"), js(call, "Peer")) && streq(js(c, "Kind"), js(call, "Kind")))
 			return c;
 	return NULL;
 }
 
 static void add_call(struct top_outcomes *out, const json_t *task, const json_t *was, const json_t *is, double seconds)
 {
-	const char *service = js(task, *js(task, "Service") ? "Service" : "Task"), *peer = js(is, "Peer");
-	CLEAN_FREE char *to = xasprintf(strchr(peer, ':') ? "[%s]:%lld" : "%s:%lld", peer, (long long)ji(is, "Port"));
+	const char *own = js(task, *js(task, "Service") ? "Service" : "Task"), *other = js(is, "Peer");
+	const char *service = is_from_vpn(is) ? other : own, *peer = is_from_vpn(is) ? own : other;
+	bool ipv6 = !streq(js(is, "Kind"), "service") && strchr(peer, ':');
+	CLEAN_FREE char *to = xasprintf(ipv6 ? "[%s]:%lld" : "%s:%lld", peer, (long long)ji(is, "Port"));
 	CLEAN_FREE char *key = xasprintf("%s %s", service, to);
 	struct call_rates *r = MAP_ENSURE(&out->calls, key, struct call_rates);
 	r->service = service;
@@ -60,7 +68,7 @@ static void add_troubles(struct top_outcomes *out, const json_t *node, const jso
 /* Health checks call localhost all the time. */
 static bool is_shown(const json_t *task, const json_t *call)
 {
-	return !jb(call, "Inbound") &&
+	return (!jb(call, "Inbound") || is_from_vpn(call)) &&
 	       (was_lately(task, ji(call, "Failures.Last")) ||
 	        (was_lately(task, ji(call, "LastAnswer")) && !streq(js(call, "Kind"), "localhost")));
 }

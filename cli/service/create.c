@@ -443,7 +443,7 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	"  mesh.split.from=SERVICE=CIDR[,...]      these clients go to that service\n"                                 \
 	"  mesh.split.header=SERVICE=NAME[:VALUE]  so do requests for its names with this header\n"                    \
 	"  mesh.split.cookie=SERVICE=NAME[=VALUE]  and those with this cookie\n"                                       \
-	"  mesh.allow.from=WHO[:PORT][,...]        who may connect to the tasks: SERVICE, @STACK, CIDR, outside\n"     \
+	"  mesh.allow.from=WHO[:PORT][,...]        who may connect: SERVICE, @STACK, vpn:PEER, CIDR, outside\n"        \
 	"  mesh.allow.to=WHO[:PORT][,...]          with whom the tasks may connect: the same, or dns:NAME\n"           \
 	"  mesh.volumes=disposable|shared          its volumes and folders bind it to no node\n"                       \
 	"  mesh.backup./TARGET=true|false          whether backups have the bind mount at /TARGET\n"                   \

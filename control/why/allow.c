@@ -4,6 +4,7 @@
 #include "control/manager/exposure/inside.h"
 #include "control/model/labels/hosts.h"
 #include "control/model/labels/labels.h"
+#include "control/model/labels/peers.h"
 #include "control/model/objects/service.h"
 
 #define HOST_MAX 253
@@ -103,6 +104,25 @@ void why_allow(struct inquiry *q, struct finding *f, const struct md_service *fr
 	const char *label = outbound ? MD_LABEL_ALLOW_TO : MD_LABEL_ALLOW_FROM;
 
 	propose(q, f, own, label, peer ? peer->spec.name : NULL);
+}
+
+void why_allow_from_peer(struct inquiry *q, struct finding *f, const char *peer, const struct md_service *to)
+{
+	propose(q, f, to, MD_LABEL_ALLOW_FROM, md_peer_name_is_valid(md_peer_named(peer)) ? peer : NULL);
+}
+
+void why_allow_to_peer(struct inquiry *q, struct finding *f, const struct md_service *from, const char *peer)
+{
+	/* A new label with this entry alone would forbid all other calls of the service. */
+	if (from && !smap_get(&from->spec.labels, MD_LABEL_ALLOW_TO)) {
+		finding_mend(f,
+		             "if the call is meant to be, give %s a label " MD_LABEL_ALLOW_TO
+		             " with %.80s and all else that it calls",
+		             from->spec.name, peer);
+		finding_command(f, "meshctl policy record --to %s", from->spec.name);
+		return;
+	}
+	propose(q, f, from, MD_LABEL_ALLOW_TO, md_peer_name_is_valid(md_peer_named(peer)) ? peer : NULL);
 }
 
 void why_take_proposals(struct inquiry *to, const struct inquiry *from)

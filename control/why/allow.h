@@ -22,6 +22,9 @@ void why_allow_outside(struct inquiry *q, struct finding *f, const struct md_ser
 /* Sets the remedy for a call that mesh.allow.to (outbound) or another rule forbids. from and to may be NULL. */
 void why_allow(struct inquiry *q, struct finding *f, const struct md_service *from, const struct md_service *to,
                bool outbound);
+/* The same for a call of a peer of the VPN, and for one to a peer. peer: "vpn:laptop". The service may be NULL. */
+void why_allow_from_peer(struct inquiry *q, struct finding *f, const char *peer, const struct md_service *to);
+void why_allow_to_peer(struct inquiry *q, struct finding *f, const struct md_service *from, const char *peer);
 /* Copies the remedies of those findings that have moved into the answer of to. */
 void why_take_proposals(struct inquiry *to, const struct inquiry *from);
 /*

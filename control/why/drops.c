@@ -3,6 +3,7 @@
 #include "control/why/drops.h"
 
 #include "control/model/labels/labels.h"
+#include "control/model/labels/peers.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 #include "control/why/allow.h"
@@ -83,7 +84,11 @@ static void mend_drop(struct inquiry *q, struct finding *f, const struct why_dro
 		if (rule)
 			finding_evidence(f, "the rule: %s", rule);
 		struct why_outside outside;
-		if (outbound && is_to_outside(q->s, d) && why_outside_parse(d->to, d->to_host, &outside))
+		if (md_peer_named(d->from_name))
+			why_allow_from_peer(q, f, d->from_name, to);
+		else if (md_peer_named(d->to_name))
+			why_allow_to_peer(q, f, from, d->to_name);
+		else if (outbound && is_to_outside(q->s, d) && why_outside_parse(d->to, d->to_host, &outside))
 			why_allow_outside(q, f, from, &outside);
 		else
 			why_allow(q, f, from, to, outbound);
@@ -226,6 +231,14 @@ static bool has_reason(const struct str_list *told, const char *reason)
 	return false;
 }
 
+/* Returns the name of the service or peer at one end of a drop, or NULL. */
+static const char *name_of_end(const struct md_service *service, const char *name)
+{
+	if (service)
+		return service->spec.name;
+	return md_peer_named(name) ? name : NULL;
+}
+
 /*
  * Tells a drop that a node has just seen, once for each reason and pair of services. told has those so far. Beyond
  * TOLD_MAX, only further reasons are told.
@@ -235,9 +248,9 @@ static void tell_drop(struct inquiry *q, const struct why_drop *d, int severity,
 	const struct md_service *from = service_of(q->s, d->from_name);
 	const struct md_service *to = called_service(q->s, d);
 	bool refusal = is_refusal_by_service(q, d);
-	const char *from_id = from && !refusal ? from->meta.id : "";
-	const char *to_id = to ? to->meta.id : d->to_host;
-	const char *key = why_text(q, "%s %s %s", d->reason, from_id, to_id);
+	const char *caller = name_of_end(from, d->from_name);
+	const char *callee = name_of_end(to, d->to_name);
+	const char *key = why_text(q, "%s %s %s", d->reason, caller && !refusal ? caller : "", callee ?: d->to_host);
 	if (strs_has(told, key) || (told->n >= TOLD_MAX && has_reason(told, d->reason)))
 		return;
 	strs_add(told, key);
@@ -253,11 +266,9 @@ static void tell_drop(struct inquiry *q, const struct why_drop *d, int severity,
 
 	const char *source = end_text(q, d->from_name, d->from);
 	const char *destination = end_text(q, *d->to_name ? d->to_name : d->to_host, d->to);
-	const char *caller = from ? from->spec.name : source;
-	const char *callee = to ? to->spec.name : destination;
 
-	struct finding *f =
-		why_add(q, severity, FOUND_DROPS, "packets from %s to %s are dropped: %.200s", caller, callee, d->text);
+	struct finding *f = why_add(q, severity, FOUND_DROPS, "packets from %.320s to %.320s are dropped: %.200s",
+	                            caller ?: source, callee ?: destination, d->text);
 	finding_evidence(f, "%s dropped %llu just now, from %s to %s, for the reason %.32s", why_host(q, d->node.s),
 	                 (unsigned long long)d->count, source, destination, d->reason);
 	mend_drop(q, f, d, from, to);

@@ -4,6 +4,7 @@
 
 #include "control/manager/store/restoring.h"
 #include "control/model/labels/labels.h"
+#include "control/model/labels/peers.h"
 #include "control/model/labels/pod.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
@@ -198,7 +199,8 @@ static int severity_of(const struct inquiry *q, const struct failure *x, bool fa
 
 static const char *peer_text(struct inquiry *q, const struct outcome_call *c)
 {
-	return why_text(q, strchr(c->peer, ':') ? "[%.80s]:%u" : "%.80s:%u", c->peer, c->port);
+	bool ipv6 = c->kind != OUTCOME_SERVICE && strchr(c->peer, ':');
+	return why_text(q, ipv6 ? "[%.80s]:%u" : "%.80s:%u", c->peer, c->port);
 }
 
 static bool is_dropped_host(const struct outcome_call *c)
@@ -530,8 +532,51 @@ static void tell_outside(struct inquiry *q, const struct failure *x)
 	}
 }
 
+static void tell_forbidden_peer(struct inquiry *q, const struct failure *x)
+{
+	const struct str_map *labels = &q->service->spec.labels;
+	const char *allowed = smap_get(labels, MD_LABEL_ALLOW_TO);
+	if (md_allows_call_to_peer(labels, x->call->peer, x->call->port))
+		return;
+	if (!allowed && !streq(x->call->reason, "default_deny"))
+		return;
+
+	struct finding *f = add(q, x, FOUND_POLICY, "which a rule forbids");
+	if (allowed)
+		finding_evidence(f, "the rule: " MD_LABEL_ALLOW_TO "=%s", allowed);
+	else
+		finding_evidence(f, "the rule: its network denies by default");
+	why_allow_to_peer(q, f, q->service, x->call->peer);
+}
+
+static void tell_vpn_peer(struct inquiry *q, const struct failure *x)
+{
+	const struct md_peer *p = store_by_name(q->s, STORE_PEER, md_peer_named(x->call->peer));
+	struct finding *f;
+	if (!p)
+		return;
+
+	if (!p->server) {
+		f = add(q, x, FOUND_OUTSIDE, "which is no server");
+		finding_mend(f, "if tasks may call that peer, remove it, and add it again with --server");
+	} else if (x->call->failure == OUTCOME_DROPPED) {
+		tell_forbidden_peer(q, x);
+	} else if (x->call->failure == OUTCOME_REFUSED) {
+		tell_outside(q, x);
+	} else {
+		f = add(q, x, FOUND_OUTSIDE, "which does not answer");
+		finding_mend(f, "check that the peer is connected and has not expired, and its firewall");
+		finding_command(f, "meshctl vpn ls");
+	}
+}
+
 static void tell(struct inquiry *q, const struct failure *x)
 {
+	if (x->call->kind == OUTCOME_SERVICE && md_peer_named(x->call->peer)) {
+		tell_vpn_peer(q, x);
+		return;
+	}
+
 	const struct md_service *callee = NULL;
 	if (x->call->kind == OUTCOME_SERVICE) {
 		callee = store_by_name(q->s, STORE_SERVICE, x->call->peer);

@@ -61,6 +61,13 @@ const struct dp_endpoint *peer_endpoint_at(const struct node *node, const struct
 	return e ? e->by[0] : NULL;
 }
 
+/* Only these endpoints have the id of their service. */
+bool peer_is_of_vpn(const struct node *node, const struct dp_network *net, const struct ip_addr *ip)
+{
+	const struct dp_endpoint *e = peer_endpoint_at(node, net, ip);
+	return e && !e->proxy && streq(e->task.s, e->service.s);
+}
+
 char *peer_short_name(const char *name)
 {
 	size_t n = name ? strlen(name) : 0;

@@ -17,6 +17,8 @@ const struct dp_task *peer_task_here(const struct node *node, const struct ip_ad
 /* The task of any node that has the address on that network, or NULL. */
 const struct dp_endpoint *peer_endpoint_at(const struct node *node, const struct dp_network *net,
                                            const struct ip_addr *ip);
+/* Has a peer of the VPN, or its gateway, the address on that network? */
+bool peer_is_of_vpn(const struct node *node, const struct dp_network *net, const struct ip_addr *ip);
 /* "web.1" of "web.1.<task id>". The caller frees it. NULL stays NULL. */
 char *peer_short_name(const char *name);
 /* Who has an address: a task or a service of the network, or somebody outside. */

@@ -124,6 +124,8 @@ bool sockets_of_address(void *arg, const struct ip_addr *task, struct sd_socks *
 		const struct dp_task *t = e->value;
 		if (!has_address(t, task))
 			continue;
+		if (t->kind == DP_ATTACH_PEER) /* Its sockets are on another machine. */
+			return false;
 		/* A dump can miss a socket while others come and go. */
 		for (int i = 0; i < 2; i++)
 			if (sd_dump(t->sd, IPPROTO_TCP, states, out))

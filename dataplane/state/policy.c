@@ -64,7 +64,10 @@ enum dp_verdict dp_policy_inbound(const struct dp_policy_end *own, const struct 
 	if (s && (s->policy & DP_POLICY_FROM))
 		return any(s, false, caller, port) ? DP_ALLOW : DP_DENY_FROM;
 	closed |= s && (s->policy & DP_POLICY_CLOSED);
-	return closed && !is_outside(caller) ? DP_DENY_DEFAULT : DP_ALLOW;
+	if (!closed || is_outside(caller))
+		return DP_ALLOW;
+	/* A server of the VPN has rules without DP_POLICY_FROM, which count only on a closed network. */
+	return s && any(s, false, caller, port) ? DP_ALLOW : DP_DENY_DEFAULT;
 }
 
 enum dp_verdict dp_policy_outbound(const struct dp_policy_end *own, const struct dp_policy_end *called, uint16_t port)

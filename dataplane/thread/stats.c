@@ -95,6 +95,17 @@ static void add_nearly_full(const struct dp_fills *fills, struct dp_stats *out)
 			*LIST_ADD(&out->nearly_full) = (struct dp_full_table){ xstrdup(f->table), xstrdup(f->service) };
 }
 
+/* The proxy, the gateway of the VPN and its peers are attached too, but are no tasks. */
+static size_t count_tasks(const struct node *node)
+{
+	size_t n = 0;
+	MAP_FOREACH(&node->tasks, e) {
+		const struct dp_task *t = e->value;
+		n += t->kind == DP_ATTACH_TASK && !streq(t->id.s, node->desired.self.s);
+	}
+	return n;
+}
+
 void stats_collect(struct dp *d)
 {
 	struct node *node = &d->node;
@@ -103,8 +114,7 @@ void stats_collect(struct dp *d)
 		              .handshakes = node->driver->sees_handshakes,
 		              .taken_over = node->swept,
 		              .version = d->applied,
-		              .tasks = node->tasks.count -
-		                       map_has(&node->tasks, node->desired.self.s), /* without the proxy */
+		              .tasks = count_tasks(node),
 		              .passes = node->passes,
 		              .ops = d->ops,
 		              .failures = d->op_failures,

@@ -13,6 +13,7 @@ import tempfile
 import time
 from typing import Any
 
+from machines import Network
 from meshlab import MESHCTL, PATIENCE, SLOW, wait_for
 
 FLAGS = ["--headless", "--no-sandbox", "--no-zygote", "--disable-gpu", "--remote-debugging-pipe", "--no-first-run", "--disable-background-networking",
@@ -34,13 +35,14 @@ AIM = """(wanted => {
 
 
 def in_client(lab: Any) -> list[str]:
-    """Runs a program in the client's namespace. It is killed if the tests are."""
-    return ["setpriv", "--pdeathsig", "KILL", "nsenter", f"--net=/run/netns/mesh-{lab.name}-client"]
+    """Runs a program in the client's namespace, of a Lab or of Network.lan. It is killed if the tests are."""
+    prefix = "" if isinstance(lab, Network) else "mesh-"
+    return ["setpriv", "--pdeathsig", "KILL", "nsenter", f"--net=/run/netns/{prefix}{lab.name}-client"]
 
 
 class Browser:
     def __init__(self, lab: Any) -> None:
-        self.profile = tempfile.TemporaryDirectory(dir=lab.config, ignore_cleanup_errors=True)
+        self.profile = tempfile.TemporaryDirectory(dir=lab.env["HOME"], ignore_cleanup_errors=True)
         # Chromium reads commands from descriptor 3 and answers on 4.
         self.process = subprocess.Popen([*in_client(lab), "sh", "-c", 'exec "$@" 3<&0 4>&1 </dev/null >/dev/null', "sh",
                                          "chromium", *FLAGS, f"--user-data-dir={self.profile.name}", "about:blank"], env=dict(os.environ, HOME=self.profile.name),

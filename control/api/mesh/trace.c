@@ -10,6 +10,7 @@
 #include "base/os/clock.h"
 #include "base/core/mem.h"
 #include "control/api/mesh/handlers.h"
+#include "control/model/labels/peers.h"
 #include "control/model/network/address.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/objects/service.h"
@@ -56,6 +57,16 @@ static void add_tasks(struct store *s, struct str_list *out, const char *role, c
 			add_task(out, role, l.v[i], "");
 }
 
+static void add_published(struct store *s, struct str_list *out, const char *role, const char *port)
+{
+	add_place(out, role, "127.0.0.1", port);
+	add_place(out, role, "::1", port);
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		add_node(out, role, n, port);
+	STORE_EACH(s, STORE_ADDRESS, struct md_address, a)
+		add_place(out, role, a->addr, port);
+}
+
 /* Adds the service's virtual addresses, its published ports on every node, and its tasks, which send the answers. */
 static void add_service(struct store *s, struct str_list *out, const char *role, const struct md_service *v,
                         const char *port)
@@ -66,14 +77,8 @@ static void add_service(struct store *s, struct str_list *out, const char *role,
 	for (size_t i = 0; i < v->endpoint.ports.n; i++) {
 		char text[16];
 		snprintf(text, sizeof(text), "%u", v->endpoint.ports.v[i].published);
-		if (*port && !streq(port, text))
-			continue;
-		add_place(out, role, "127.0.0.1", text);
-		add_place(out, role, "::1", text);
-		STORE_EACH(s, STORE_NODE, struct md_node, n)
-			add_node(out, role, n, text);
-		STORE_EACH(s, STORE_ADDRESS, struct md_address, a)
-			add_place(out, role, a->addr, text);
+		if (!*port || streq(port, text))
+			add_published(s, out, role, text);
 	}
 	add_tasks(s, out, role, v->meta.id);
 }
@@ -118,12 +123,42 @@ static const struct md_service *find_service(struct store *s, const char *word)
 	return NULL;
 }
 
-/* word: an address, node, service or task, with or without :PORT. */
+/* A side without addresses would match all packets. */
+static int add_peer(struct store *s, struct str_list *out, const char *role, const char *name, const char *port,
+                    struct mesh_err *err)
+{
+	const struct md_peer *p = store_by_name(s, STORE_PEER, name);
+	size_t before = out->n;
+	if (!p)
+		return mesh_fail(err, MESH_E_NOT_FOUND, "%s: \"%.64s\" is no peer: see meshctl vpn ls", role, name);
+
+	LIST_EACH(&p->grants, const struct md_grant, g)
+		if (g->addr && md_grant_fits(g, store_by_name(s, STORE_NETWORK, g->network)))
+			add_place(out, role, g->addr, port);
+	if (out->n == before)
+		return mesh_fail(err, MESH_E_CONFLICT, "%s: peer %s is on no network: see meshctl vpn ls", role, name);
+	return 0;
+}
+
+static int add_gateway(struct store *s, struct str_list *out, const char *role, struct mesh_err *err)
+{
+	const struct md_vpn *v = store_get(s, STORE_VPN, MD_VPN_ID);
+	if (!v || !v->addr)
+		return mesh_fail(err, MESH_E_CONFLICT, "%s: the VPN has no gateway: see meshctl vpn ls", role);
+
+	CLEAN_FREE char *port = xasprintf("%u", v->port);
+	add_published(s, out, role, port);
+	add_place(out, role, v->addr, "");
+	return 0;
+}
+
+/* word: an address, node, service, task or peer, with or without :PORT. */
 static int add_side(struct store *s, struct str_list *out, const char *role, const char *word, struct mesh_err *err)
 {
 	struct in6_addr in6;
+	const char *without_prefix = md_peer_named(word) ?: word;
 	/* "2001:db8::1" or "[2001:db8::1]:80" */
-	const char *colon = inet_pton(AF_INET6, word, &in6) == 1 ? NULL : strrchr(word, ':'),
+	const char *colon = inet_pton(AF_INET6, word, &in6) == 1 ? NULL : strrchr(without_prefix, ':'),
 		   *port = colon ? colon + 1 : "";
 	CLEAN_FREE char *name = colon ? xstrndup(word, (size_t)(colon - word)) : xstrdup(word);
 	size_t len = strlen(name);
@@ -137,6 +172,10 @@ static int add_side(struct store *s, struct str_list *out, const char *role, con
 	const void *found;
 	if (colon && (!isdigit((unsigned char)*port) || *end || !number || number > 65535))
 		return mesh_fail(err, MESH_E_INVALID, "%s: \"%s\" is no port", role, port);
+	if (md_peer_named(name))
+		return add_peer(s, out, role, md_peer_named(name), port, err);
+	if (streq(name, MD_GATEWAY_NAME))
+		return add_gateway(s, out, role, err);
 	if (inet_pton(AF_INET, name, &in) == 1 || inet_pton(AF_INET6, name, &in6) == 1) {
 		add_place(out, role, name, port);
 		add_publisher(s, out, role, port);

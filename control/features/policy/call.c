@@ -7,6 +7,7 @@
 #include "control/manager/exposure/inside.h"
 #include "control/model/labels/egress.h"
 #include "control/model/labels/labels.h"
+#include "control/model/labels/peers.h"
 #include "control/model/objects/bans.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/node.h"
@@ -53,6 +54,13 @@ static char *obstacle(const struct store *s, const struct policy_end *from, cons
 	if (policy_end_is_address(from))
 		return ban_of(s, &from->outside);
 	return from->service && policy_end_is_address(to) ? lack_of_way(s, from->service, &to->outside) : NULL;
+}
+
+/* The caller frees the text. */
+static char *expiry_of(const struct policy_call *call)
+{
+	const struct md_peer *p = call->from.peer ?: call->to.peer;
+	return p && peer_has_expired(p, call->now) ? xasprintf(MD_PEER_PREFIX "%s has expired", p->name) : NULL;
 }
 
 /* Takes the text. */
@@ -221,6 +229,8 @@ char *policy_call_check(const struct store *s, const struct policy_call *call, c
 {
 	policy_check(s, &call->from, &call->to, call->port, out);
 	char *stops = policy_verdicts_allow(out) ? obstacle(s, &call->from, &call->to) : NULL;
+	if (!stops && policy_verdicts_allow(out))
+		stops = expiry_of(call);
 	if (!stops && policy_verdicts_allow(out) && call->from.service && *call->to.host) {
 		CLEAN_FREE char *fixed = extra_host(call);
 		stops = fixed ? NULL : lack_of_name_server(s, &call->from);

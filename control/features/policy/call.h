@@ -10,6 +10,7 @@
 struct policy_call {
 	struct policy_end from, to;
 	uint32_t port;
+	int64_t now;
 };
 
 /* A node's resolver has given the caller this address for the called name. */

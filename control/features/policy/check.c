@@ -9,6 +9,7 @@
 #include "control/features/policy/rules.h"
 #include "control/manager/exposure/inside.h"
 #include "control/manager/feature/feature.h"
+#include "control/model/labels/peers.h"
 #include "control/model/network/address.h"
 #include "control/model/labels/labels.h"
 #include "control/model/network/lan.h"
@@ -69,6 +70,17 @@ static bool find_task(const struct store *s, const struct ip_addr *ip, struct po
 	return false;
 }
 
+static bool find_peer(const struct store *s, const struct ip_addr *ip, struct policy_end *end)
+{
+	STORE_EACH(s, STORE_PEER, struct md_peer, p)
+		LIST_EACH(&p->grants, const struct md_grant, g)
+			if (md_grant_fits(g, end->network) && is_at(g->addr, ip)) {
+				end->peer = p;
+				return true;
+			}
+	return false;
+}
+
 static int end_at(const struct store *s, const char *text, const struct ip_addr *ip, struct policy_end *end,
                   struct mesh_err *err)
 {
@@ -81,7 +93,7 @@ static int end_at(const struct store *s, const char *text, const struct ip_addr 
 		return 0;
 	}
 	(void)on_subnet(end->network, ip, &v4);
-	if (find_vip(s, &v4, end) || find_task(s, &v4, end))
+	if (find_vip(s, &v4, end) || find_task(s, &v4, end) || find_peer(s, &v4, end))
 		return 0;
 	return mesh_fail(err, MESH_E_NOT_FOUND, "%s: no service or task of network '%s' has this address", text,
 	                 end->network->spec.name);
@@ -174,6 +186,18 @@ static int end_named(const char *text, struct policy_end *out, struct mesh_err *
 	return 0;
 }
 
+static int end_of_peer(const struct store *s, const char *text, struct policy_end *out, uint32_t *port,
+                       struct mesh_err *err)
+{
+	CLEAN_FREE char *name = xstrdup(text);
+	int rc = cut_port(name, port, err);
+	if (rc)
+		return rc;
+
+	out->peer = store_by_name(s, STORE_PEER, name);
+	return out->peer ? 0 : mesh_fail(err, MESH_E_NOT_FOUND, "'%.80s' is no peer: see meshctl vpn ls", name);
+}
+
 int policy_end_parse(const struct store *s, const char *word, struct policy_end *out, uint32_t *port,
                      struct mesh_err *err)
 {
@@ -186,6 +210,8 @@ int policy_end_parse(const struct store *s, const char *word, struct policy_end 
 	int rc = md_host_check_form(word, err);
 	if (rc)
 		return mesh_wrap(err, rc, "'%.80s'", word);
+	if (md_peer_named(word))
+		return end_of_peer(s, md_peer_named(word), out, port, err);
 	rc = cut_port(text, port, err);
 	if (rc)
 		return rc;
@@ -308,11 +334,23 @@ static char *consent_text(const struct question *q, const struct md_service *cal
 	return to ? TAKE(to) : from ? TAKE(from) : xstrdup("no rule forbids it");
 }
 
-/* called: the service whose task gets the connection; NULL: a standalone container. */
+/* Returns what a policy reads of the peer's service. Free it with sch_free. */
+static struct dp_service *service_of_peer(const struct store *s, const struct md_peer *p, const struct md_network *net)
+{
+	struct dp_service *o = sch_new(&dp_service_schema);
+
+	mesh_id_set(o->id.s, p->meta.id);
+	policy_put_callers(s, p, net, o);
+	return o;
+}
+
+/* called: the service whose task gets the connection; NULL: a standalone container, or a peer. */
 static bool check_pair(struct question *q, const struct md_service *called, const struct md_network *net, char **rule)
 {
-	struct dp_service *caller = world_service_on(q->s, q->from->service, net),
-			  *own = world_service_on(q->s, called, net);
+	struct dp_service *caller = q->from->peer ? service_of_peer(q->s, q->from->peer, net)
+	                                          : world_service_on(q->s, q->from->service, net);
+	struct dp_service *own =
+		q->to->peer ? service_of_peer(q->s, q->to->peer, net) : world_service_on(q->s, called, net);
 	struct dp_policy_end a = { caller, q->from->outside }, b = { own, q->to->outside };
 	b.name = *q->to->host ? q->to->host : NULL;
 	enum dp_verdict why = caller ? dp_policy_outbound(&a, &b, q->port) : DP_ALLOW;
@@ -389,6 +427,8 @@ static bool is_there(const struct policy_end *end, const struct md_network *net)
 {
 	const struct md_service *svc = end->service;
 	bool there = end->network == net;
+	for (size_t i = 0; end->peer && !end->network && i < end->peer->grants.n; i++)
+		there |= md_grant_fits(&end->peer->grants.v[i], net);
 	for (size_t i = 0; svc && !end->network && i < svc->spec.task.networks.n; i++)
 		there |= streq(svc->spec.task.networks.v[i].target, net->meta.id);
 	for (size_t i = 0; svc && !end->network && i < svc->endpoint.vips.n; i++)
@@ -649,11 +689,33 @@ static void check_way_out(struct question *q)
 	free(rule);
 }
 
+/* Returns why the VPN carries no such call, whatever the rules say, or NULL. The caller frees the text. */
+static char *limit_of_vpn(const struct question *q)
+{
+	const struct md_vpn *v = store_get(q->s, STORE_VPN, MD_VPN_ID);
+
+	if (!q->from->peer && !q->to->peer)
+		return NULL;
+	if (!v || !v->enabled)
+		return xstrdup("the VPN is off");
+	if (q->from->peer && q->to->peer)
+		return xstrdup("no peer reaches another");
+	if (!ip_addr_is_none(&q->from->outside) || !ip_addr_is_none(&q->to->outside))
+		return xstrdup("the VPN connects a peer only with the tasks of its networks");
+	if (q->to->peer && !q->to->peer->server)
+		return xasprintf(MD_PEER_PREFIX "%s was not added with --server", q->to->peer->name);
+	return NULL;
+}
+
 void policy_check(const struct store *s, const struct policy_end *from, const struct policy_end *to, uint32_t port,
                   struct policy_verdicts *out)
 {
 	struct question q = { s, from, to, (uint16_t)port, out };
-	if (!ip_addr_is_none(&from->outside))
+	char *limit = limit_of_vpn(&q);
+
+	if (limit)
+		put(&q, false, NULL, limit);
+	else if (!ip_addr_is_none(&from->outside))
 		check_client(&q);
 	else if (!ip_addr_is_none(&to->outside))
 		check_way_out(&q);

@@ -9,9 +9,10 @@
 
 #include "control/manager/store/store.h"
 #include "control/model/labels/hosts.h"
+#include "control/model/network/vpn.h"
 #include "dataplane/state/policy.h"
 
-/* A service, a standalone container (no service), or somebody outside the cluster's networks. */
+/* A service, a peer of the VPN, a standalone container (neither), or somebody outside the cluster's networks. */
 struct policy_end {
 	const struct md_service *service;
 	struct ip_addr outside;           /* none: a task */
@@ -19,6 +20,7 @@ struct policy_end {
 	const struct md_network *network; /* of the address that was given: only this one counts; NULL: all */
 	bool task;                        /* the address is a task's own, which no mesh.split divides */
 	char host[MD_HOST_SIZE];          /* the name or pattern that outside was looked up by; may be empty */
+	const struct md_peer *peer;
 };
 
 struct policy_verdict {
@@ -33,7 +35,7 @@ struct policy_verdicts {
 };
 
 /*
- * Reads "db", an address of either protocol, "outside" or "dns:NAME", each with or without :PORT. *port stays as it is
+ * Reads "db", "vpn:nas", an address of either protocol, "outside" or "dns:NAME", each with or without :PORT. *port stays as it is
  * without one. MESH_E_INVALID, MESH_E_NOT_FOUND.
  */
 [[nodiscard]] int policy_end_parse(const struct store *s, const char *word, struct policy_end *out, uint32_t *port,

@@ -11,6 +11,7 @@
 #include "control/manager/exposure/inside.h"
 #include "control/manager/orchestrator/step/state.h"
 #include "control/model/labels/hosts.h"
+#include "control/model/labels/peers.h"
 #include "control/model/labels/pod.h"
 #include "control/model/objects/bans.h"
 #include "control/model/objects/network.h"
@@ -35,6 +36,18 @@ static int check_range(const struct store *s, const char *label, const struct md
 					"label %s: '%s' is of network '%s', whose tasks are known by their services: "
 					"name those",
 					label, a->text, n->spec.name);
+	return 0;
+}
+
+/* A leader of an earlier level could not read the labels of such a service. */
+static int check_peers(const struct store *s, const char *label, const struct md_policy_rules *rules,
+                       struct mesh_err *err)
+{
+	LIST_EACH(&rules->part, const struct md_policy_rule, r)
+		if (md_peer_named(r->service) && store_level(s) < STORE_LEVEL_PRIVATE)
+			return mesh_fail(err, MESH_E_CONFLICT,
+			                 "label %s: '%s' names a peer of the VPN: upgrade all managers first", label,
+			                 r->text);
 	return 0;
 }
 
@@ -83,7 +96,9 @@ static int check_policy(const struct store *s, const struct md_service_spec *spe
 		                 "label %s: not for the tasks of a pod (" MD_LABEL_POD
 		                 "): they use each other's addresses",
 		                 label);
-	int rc = 0;
+	int rc = check_peers(s, MD_LABEL_ALLOW_FROM, &t->from, err);
+	if (!rc)
+		rc = check_peers(s, MD_LABEL_ALLOW_TO, &t->to, err);
 	for (size_t i = 0; i < t->from.part.n && !rc; i++)
 		rc = check_range(s, MD_LABEL_ALLOW_FROM, &t->from.part.v[i], err);
 	for (size_t i = 0; i < t->to.part.n && !rc; i++)
@@ -169,7 +184,7 @@ static const struct world_kind kinds[] = {
 static void mark(struct disp *d, const struct store_event *ev)
 {
 	disp_mark_stored(d, 'b', STORE_BANS, ev);
-	if (ev && cluster_inside_changes(ev))
+	if (ev && (cluster_inside_changes(ev) || ev->object == STORE_PEER))
 		disp_mark_naming(d);
 }
 

@@ -5,6 +5,7 @@
 #include "control/features/policy/check.h"
 #include "control/features/policy/rules.h"
 #include "control/model/labels/labels.h"
+#include "control/model/labels/peers.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 
@@ -60,20 +61,30 @@ static bool connects_by_port(const struct side *x, const struct policy_end *peer
 static bool peer_of(const struct store *s, const struct dp_rule *r, struct policy_end *out)
 {
 	unsigned bits;
-	*out = (struct policy_end){ .service = store_get(s, STORE_SERVICE, r->service.s) };
-	if (out->service || ip_addr_parse(r->range, &out->outside, &bits))
-		return out->service;
+	*out = (struct policy_end){ .service = store_get(s, STORE_SERVICE, r->service.s),
+		                    .peer = store_get(s, STORE_PEER, r->service.s) };
+	if (out->service || out->peer)
+		return true;
+	if (ip_addr_parse(r->range, &out->outside, &bits))
+		return false;
 	out->free_bits = (ip_addr_is_v4(&out->outside) ? 32 : 128) - bits;
 	/* No address at all would mean a task. */
 	out->outside.b[15] |= ip_addr_is_none(&out->outside);
 	return true;
 }
 
+static const char *absence_of(const struct md_policy_rule *a)
+{
+	if (a->stack)
+		return "no such stack";
+	return md_peer_named(a->service) ? "no such peer" : "no such service";
+}
+
 static void put_part(const struct side *x, const struct md_policy_rule *a)
 {
 	struct dp_service *o = sch_new(&dp_service_schema);
 	struct policy_end peer;
-	CLEAN_FREE char *why_not = xstrdup(a->stack ? "no such stack" : "no such service");
+	CLEAN_FREE char *why_not = xstrdup(absence_of(a));
 	bool yes = false;
 	policy_put_rules(x->s, x->svc, x->to, a, o);
 	if (a->host && policy_host_is_service(x->s, x->svc, a->host)) {

@@ -3,8 +3,10 @@
 
 #include <netinet/in.h>
 
+#include "control/features/policy/rules.h"
 #include "control/features/vpn/vpn.h"
 #include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 #include "dataplane/state/gateway.h"
 
 /* The keys of a gateway end with its node, and the others with a network. */
@@ -52,7 +54,7 @@ static bool fill_endpoint(const struct store *s, const struct world_ref *ref, vo
 	if (g)
 		strs_addf(&o->names, MD_PEER_PREFIX "%s", p->name);
 	else
-		strs_add(&o->names, MD_VPN_NAME);
+		strs_add(&o->names, MD_GATEWAY_NAME);
 	return true;
 }
 
@@ -63,7 +65,7 @@ static bool fill_service(const struct store *s, const struct world_ref *ref, voi
 	const struct md_peer *p = store_get(s, STORE_PEER, ref->id);
 
 	if (v && is_gateway(v, ref)) {
-		o->name = xstrdup(MD_VPN_NAME);
+		o->name = xstrdup(MD_GATEWAY_NAME);
 		*LIST_ADD(&o->ports) = (struct dp_port){ IPPROTO_UDP, v->port, v->port };
 		return true;
 	}
@@ -73,6 +75,7 @@ static bool fill_service(const struct store *s, const struct world_ref *ref, voi
 	o->name = xasprintf(MD_PEER_PREFIX "%s", p->name);
 	if (p->server)
 		strs_addf(&o->aliases, "%s" MD_PEER_DOMAIN, p->name);
+	policy_put_callers(s, p, store_get(s, STORE_NETWORK, ref->network), o);
 	return true;
 }
 
@@ -167,6 +170,22 @@ static bool mark_network(struct disp *d, const struct md_network *n)
 	return granted || n->spec.ingress;
 }
 
+static const char *label_to(const struct md_service *svc)
+{
+	const char *value = svc ? smap_get(&svc->spec.labels, MD_LABEL_ALLOW_TO) : NULL;
+	return value && strstr(value, MD_PEER_PREFIX) ? value : NULL;
+}
+
+/* A server's rules come from the labels of its callers. */
+static void mark_servers(struct disp *d, const struct store_event *ev)
+{
+	if (streq(label_to(ev->old), label_to(ev->new)))
+		return;
+	STORE_EACH(disp_store(d), STORE_PEER, struct md_peer, p)
+		if (p->server)
+			mark_peer(d, p);
+}
+
 static void subscribe(struct disp *d)
 {
 	const struct store *s = disp_store(d);
@@ -189,6 +208,10 @@ void vpn_mark(struct disp *d, const struct store_event *ev)
 	if (!v)
 		return;
 
+	if (ev && ev->object == STORE_SERVICE) {
+		mark_servers(d, ev);
+		return;
+	}
 	if (ev && ev->object == STORE_PEER) {
 		mark_peer(d, ev->new ?: ev->old);
 	} else if (ev && ev->object == STORE_NETWORK) {

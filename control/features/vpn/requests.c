@@ -4,13 +4,12 @@
 #include "base/net/wireguard_key.h"
 #include "base/os/clock.h"
 #include "control/manager/admission/admission.h"
+#include "control/model/labels/peers.h"
 #include "control/model/network/lan.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
 
-#define NAME_LETTERS "abcdefghijklmnopqrstuvwxyz0123456789-"
-constexpr size_t NAME_MAX_BYTES = 63; /* of a label in DNS */
 constexpr int64_t LONGEST_NS = NS_PER_SEC * 86400 * 365 * 100;
 
 /* ---- the port ------------------------------------------------------------------------------------- */
@@ -128,13 +127,12 @@ void vpn_disable(struct store_tx *tx)
 
 static int check_name(const struct store *s, const char *name, struct mesh_err *err)
 {
-	size_t n = name ? strlen(name) : 0;
-
-	if (!n || n > NAME_MAX_BYTES || strspn(name, NAME_LETTERS) != n || name[0] == '-' || name[n - 1] == '-')
+	if (!name || !md_peer_name_is_valid(name))
 		return mesh_fail(
 			err, MESH_E_INVALID,
-			"invalid name '%.100s': want at most %zu small letters and digits, and hyphens between them",
-			n ? name : "", NAME_MAX_BYTES);
+			"invalid name '%.100s': want at most %zu small letters and digits, and hyphens between them, "
+			"but not digits alone",
+			name ?: "", MD_PEER_NAME_MAX);
 	if (store_by_name(s, STORE_PEER, name))
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "peer %s exists already: for a new file, first run meshctl vpn rm %s", name, name);

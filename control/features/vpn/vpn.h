@@ -20,8 +20,3 @@ static inline const struct md_network *grant_network(const struct store *s, cons
 	const struct md_network *n = store_by_name(s, STORE_NETWORK, g->network);
 	return md_grant_fits(g, n) ? n : NULL;
 }
-
-static inline bool peer_has_expired(const struct md_peer *p, int64_t now)
-{
-	return p->expires_at && p->expires_at <= now;
-}

@@ -12,6 +12,7 @@
 #include "control/model/labels/cron.h"
 #include "control/model/labels/egress.h"
 #include "control/model/labels/hosts.h"
+#include "control/model/labels/peers.h"
 #include "control/model/labels/pod.h"
 #include "control/model/labels/publish.h"
 #include "control/model/labels/ready.h"
@@ -228,6 +229,23 @@ static int add_host_rule(struct md_policy_rules *list, const char *label, const 
 	return 0;
 }
 
+static int add_peer_rule(struct md_policy_rules *list, const char *label, const char *part, struct mesh_err *err)
+{
+	CLEAN_FREE char *who = xstrdup(part);
+	char *name = who + strlen(MD_PEER_PREFIX);
+	uint32_t port = 0;
+
+	if (*name != '[' && !cut_port(name, &port))
+		return fail_port(label, part, err);
+	if (!md_peer_name_is_valid(name))
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "label %s: '%.100s' names no peer: want " MD_PEER_PREFIX "NAME or " MD_PEER_PREFIX
+		                 "NAME:PORT, with a name as in meshctl vpn ls",
+		                 label, part);
+	*LIST_ADD(&list->part) = (struct md_policy_rule){ .service = TAKE(who), .port = port, .text = xstrdup(part) };
+	return 0;
+}
+
 static int fail_caller_name(const char *label, const char *part, struct mesh_err *err)
 {
 	return mesh_fail(err, MESH_E_INVALID,
@@ -253,6 +271,9 @@ static int fail_dotted(const char *label, const char *part, const char *who, str
 
 static int add_rule(struct md_policy_rules *list, const char *label, const char *part, struct mesh_err *err)
 {
+	if (md_peer_named(part))
+		return add_peer_rule(list, label, part, err);
+
 	CLEAN_FREE char *who = xstrdup(part);
 	struct ip_addr ip;
 	uint32_t port = 0;
@@ -262,11 +283,10 @@ static int add_rule(struct md_policy_rules *list, const char *label, const char 
 	if (!range && !outside && strchr(who, '.'))
 		return fail_dotted(label, part, who, err);
 	if (!range && !is_name(who + (*who == '@')))
-		return mesh_fail(
-			err, MESH_E_INVALID,
-			"label %s: '%s' is none of SERVICE, @STACK, a range such as 192.0.2.0/24, 'outside', each "
-			"with :PORT or without",
-			label, part);
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "label %s: '%s' is none of SERVICE, @STACK, a range such as 192.0.2.0/24, 'outside', "
+		                 "vpn:PEER, each with :PORT or without",
+		                 label, part);
 	struct md_policy_rule *a = LIST_ADD(&list->part);
 	*a = (struct md_policy_rule){ .port = port, .text = xstrdup(part) };
 	if (range || outside)

@@ -6,6 +6,7 @@
 
 #define MD_VPN_ID "0000000000000000000000vpn"
 #define MD_VPN_NAME "vpn"
+#define MD_GATEWAY_NAME "(vpn)"        /* Reports give it to the gateway. No service can have it. */
 #define MD_PEER_PREFIX "vpn:"          /* Policies and reports put it before a peer's name. */
 #define MD_PEER_DOMAIN ".vpn.internal" /* Tasks call a server by its name and this. */
 constexpr uint32_t MD_VPN_PORT = 51820;
@@ -45,6 +46,11 @@ struct md_peer {
 };
 
 extern const struct schema md_vpn_schema, md_grant_schema, md_peer_schema;
+
+static inline bool peer_has_expired(const struct md_peer *p, int64_t now)
+{
+	return p->expires_at && p->expires_at <= now;
+}
 
 struct md_network;
 /* Is n the network of the grant, with the IPv4 subnet that the peer's file has? n may be NULL. */

@@ -46,17 +46,24 @@ static struct task_outcomes *outcomes_of(struct outcomes_part *self, const struc
 static void note_recent(struct outcomes_part *self, const struct dp_task *t, const struct ip_addr *peer,
                         const struct outcome_event *e)
 {
-	if (e->inbound || e->outcome != OUTCOME_ANSWERED || ID_EMPTY(t->service))
+	if (e->outcome != OUTCOME_ANSWERED || ID_EMPTY(t->service))
 		return;
 
 	struct dp_recent_call call = { .from = t->service, .port = e->port, .at_ms = e->at_ms };
 	const struct dp_network *net = peer_network_of(self->node, peer);
-	if (e->kind == OUTCOME_SERVICE)
+	if (e->inbound) {
+		/* A peer of the VPN has no socket in the cluster, so the called task's node notes its call. */
+		if (e->kind != OUTCOME_SERVICE || !peer_is_of_vpn(self->node, net, peer))
+			return;
+		call.from = peer_at(self->node, net, peer).service->id;
+		call.to = t->service;
+	} else if (e->kind == OUTCOME_SERVICE) {
 		call.to = peer_at(self->node, net, peer).service->id;
-	else if (e->kind == OUTCOME_ADDRESS && !net)
+	} else if (e->kind == OUTCOME_ADDRESS && !net) {
 		call.addr = *peer;
-	else
+	} else {
 		return;
+	}
 	recent_add(&self->recent, &call);
 }
 

@@ -136,8 +136,27 @@ static const struct dp_task *task_at(const struct node *node, const struct ip_ad
 	return NULL;
 }
 
-/* Sends a packet from the network namespace that we are in. */
-static int send_here(const struct hold_op *op)
+/* The gateway of the VPN routes by the source, and the kernel does not take that from the header of a raw packet. */
+static int bind_source(int fd, const struct ip_addr *source)
+{
+	const int on = 1;
+	struct sockaddr_in from = { .sin_family = AF_INET };
+	struct sockaddr_in6 from6 = { .sin6_family = AF_INET6 };
+
+	memcpy(&from.sin_addr, source->b + 12, 4);
+	memcpy(&from6.sin6_addr, source, 16);
+	if (ip_addr_is_v4(source)) {
+		if (setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &on, sizeof(on)))
+			return -errno;
+		return bind(fd, (struct sockaddr *)&from, sizeof(from)) ? -errno : 0;
+	}
+	if (setsockopt(fd, IPPROTO_IPV6, IPV6_FREEBIND, &on, sizeof(on)))
+		return -errno;
+	return bind(fd, (struct sockaddr *)&from6, sizeof(from6)) ? -errno : 0;
+}
+
+/* Sends a packet from the network namespace that we are in. of_peer: its source is a peer of the VPN. */
+static int send_here(const struct hold_op *op, bool of_peer)
 {
 	bool six = !ip_addr_is_v4(&op->to);
 	struct sockaddr_in to = { .sin_family = AF_INET };
@@ -146,10 +165,15 @@ static int send_here(const struct hold_op *op)
 	memcpy(&to.sin_addr, op->to.b + 12, 4);
 	memcpy(&to6.sin6_addr, &op->to, 16);
 	CLEAN_CLOSE int fd = socket(six ? AF_INET6 : AF_INET, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, IPPROTO_RAW);
-	return fd < 0 || sendto(fd, op->packet, op->len, 0, six ? (struct sockaddr *)&to6 : (struct sockaddr *)&to,
-	                        six ? sizeof(to6) : sizeof(to)) < 0
-	               ? -errno
-	               : 0;
+	if (fd < 0)
+		return -errno;
+	int rc = of_peer ? bind_source(fd, &op->client) : 0;
+	if (rc)
+		return rc;
+
+	const struct sockaddr *addr = six ? (struct sockaddr *)&to6 : (struct sockaddr *)&to;
+	socklen_t size = six ? sizeof(to6) : sizeof(to);
+	return sendto(fd, op->packet, op->len, 0, addr, size) < 0 ? -errno : 0;
 }
 
 /* Sends a packet from inside a task's network namespace. */
@@ -159,7 +183,7 @@ static int send_inside(const struct dp_task *t, const struct hold_op *op)
 	int prev = ns < 0 ? ns : netns_enter(ns, NULL);
 	if (prev < 0)
 		return prev;
-	int rc = send_here(op);
+	int rc = send_here(op, t->kind == DP_ATTACH_PEER);
 	netns_leave(prev);
 	return rc;
 }
@@ -167,7 +191,7 @@ static int send_inside(const struct dp_task *t, const struct hold_op *op)
 static int send_packet(struct node *node, const struct hold_op *op)
 {
 	if (op->from != HOLD_TASK)
-		return send_here(op);
+		return send_here(op, false);
 	const struct dp_task *t = task_at(node, &op->client, 0);
 	return t ? send_inside(t, op) : -ESRCH;
 }

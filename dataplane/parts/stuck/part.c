@@ -64,6 +64,10 @@ static bool is_forbidden(const struct stuck_part *self, const struct dp_task *t,
 				     peer = peer_at(node, net, &s->peer);
 		if (sd_listens(listening, IPPROTO_TCP, s->port))
 			return dp_policy_inbound(&own, &peer, s->port, net->closed) != DP_ALLOW;
+		/* The cluster cannot close a socket of a peer of the VPN, so the caller's is closed for it. */
+		if (peer_is_of_vpn(node, net, &s->peer) &&
+		    dp_policy_inbound(&peer, &own, s->peer_port, net->closed) != DP_ALLOW)
+			return true;
 		return dp_policy_outbound(&own, &peer, s->peer_port) != DP_ALLOW &&
 		       !grants_part_allows(self->grants, &t->service, &s->peer, s->peer_port);
 	}

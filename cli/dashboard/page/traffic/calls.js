@@ -14,13 +14,18 @@ import { grown } from './rates.js';
 /** How long a line stays on the map after its last connection, and how long it is red after a failure. */
 export const CALL_MS = 300000, FAILURE_MS = 60000;
 
+/** @param {string | undefined} name */
+export const isPeer = name => Boolean(name?.startsWith('vpn:'));
+
 /** @param {TaskOutcomes | undefined} was @param {TaskOutcomes} is @param {number} seconds @returns {Call[]} */
-const callsOf = (was, { Service, Now, Calls = [] }, seconds) => Calls.flatMap(call => {
+const callsOf = (was, { Service, Now, Calls = [] }, seconds) => Calls.flatMap(/** @returns {Call[]} */ call => {
 	const within = (/** @type {number | undefined} */ at, /** @type {number} */ ms) => at !== undefined && Now - at < ms;
 	const failure = within(call.Failures?.Last, FAILURE_MS) ? call.Failure?.replace('_', ' ') : undefined;
-	if (!Service || call.Inbound || !['service', 'address'].includes(call.Kind) || !(failure || within(call.LastAnswer, CALL_MS))) return [];
-	const earlier = was?.Calls?.find(c => !c.Inbound && c.Peer === call.Peer && c.Port === call.Port);
+	// Only the called task counts the calls of a peer of the VPN.
+	if (!Service || (call.Inbound && !isPeer(call.Peer)) || !['service', 'address'].includes(call.Kind) || !(failure || within(call.LastAnswer, CALL_MS))) return [];
+	const earlier = was?.Calls?.find(c => c.Inbound === call.Inbound && c.Peer === call.Peer && c.Port === call.Port);
 	const rate = seconds > 0 ? grown(earlier?.Answered, call.Answered) / seconds : 0;
+	if (call.Inbound) return [{ From: call.Peer, To: Service, Port: call.Port, rate, failure }];
 	const host = failure === 'dropped' && call.Host ? `${call.Host}:${call.Port}` : undefined;
 	return [{ From: Service, To: call.Kind === 'service' ? call.Peer : 'outside', Port: call.Port, rate, failure, host }];
 });

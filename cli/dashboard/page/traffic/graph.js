@@ -5,6 +5,7 @@ import { bytes, count, number } from '../core/format.js';
 import { addUp } from '../door/requests.js';
 import { hostsOf } from '../services/list.js';
 import { sharesOf } from '../services/split.js';
+import { isPeer } from './calls.js';
 import { noRate } from './rates.js';
 
 /**
@@ -13,13 +14,15 @@ import { noRate } from './rates.js';
  * @typedef {{from: string, to: string, reason: string, text: string, rule: string, total: number, times: number[], last: number, since: number,
  *   host?: string}} Drop
  *   times: of its latest packets; since: when the page began to watch; host: the name that the caller had asked for, with the port
- * @typedef {{id: string, kind: 'clients' | 'port' | 'service' | 'container' | 'outside', title: string, service?: Service, trace?: {to: string}}} Box
+ * @typedef {{id: string, kind: 'clients' | 'port' | 'service' | 'container' | 'peer' | 'outside', title: string, service?: Service, trace?: {to: string}}} Box
  * @typedef {{id: string, from: string, to: string, label: string, detail: string, rate: number, busy: boolean, kind: 'call' | 'split' | 'drop',
  *   notes?: string[], trace: {from?: string, to?: string}}} Line notes: further rows of its label
  */
 
 /** No service has a name with a space. */
 export const CLIENTS = 'the clients', OUTSIDE = 'the outside';
+/** Nodes report the gateway of the VPN as a service with this name. */
+const GATEWAY = '(vpn)';
 const HOSTS_SHOWN = 2, HOST_CHARS = 24;
 const CONTAINERS = 'the containers', TITLES = new Map([[CLIENTS, 'Clients'], [OUTSIDE, 'Outside'], [CONTAINERS, 'Containers']]);
 
@@ -46,6 +49,14 @@ function hostNotes(refused) {
 	return hosts.length > HOSTS_SHOWN ? [...shown, `and ${hosts.length - HOSTS_SHOWN} more`] : shown;
 }
 
+/** @param {string} id @returns {Box['kind']} */
+function kindOf(id) {
+	if (id === CLIENTS) return 'clients';
+	if (id === OUTSIDE) return 'outside';
+	if (isPeer(id)) return 'peer';
+	return serviceNamed(id) ? 'service' : 'container';
+}
+
 /** @param {Call[]} calls @param {import('./rates.js').Rates} rates @param {Drop[]} drops the recent ones */
 export function graphOf(calls, rates, drops) {
 	/** @type {Map<string, Box>} */
@@ -55,8 +66,7 @@ export function graphOf(calls, rates, drops) {
 
 	/** @param {string} id */
 	function box(id) {
-		const service = serviceNamed(id), kind = id === CLIENTS ? 'clients' : id === OUTSIDE ? 'outside' : service ? 'service' : 'container';
-		const far = TITLES.get(id);
+		const service = serviceNamed(id), kind = kindOf(id), far = TITLES.get(id);
 		if (!boxes.has(id)) boxes.set(id, { id, kind, service, title: far ?? id, trace: far ? undefined : { to: id } });
 		return id;
 	}
@@ -106,14 +116,22 @@ export function graphOf(calls, rates, drops) {
 	}
 
 	for (const drop of drops) {
-		const from = serviceNamed(drop.from) ? drop.from : CLIENTS, known = serviceNamed(drop.to), to = known ? drop.to : OUTSIDE;
+		const from = serviceNamed(drop.from) || isPeer(drop.from) ? drop.from : CLIENTS, known = serviceNamed(drop.to) || isPeer(drop.to), to = known ? drop.to : OUTSIDE;
 		if (from === CLIENTS && !known) continue;
 		const target = from === CLIENTS && boxes.has(`ports of ${to}`) ? `ports of ${to}` : to, passing = lines.get(`${from} > ${target}`);
 		line(from, target, {
 			kind: 'drop', label: passing?.busy && passing.label ? `${passing.label.split(', ')[0]}, drops` : 'dropped', detail: drop.rule || drop.text,
-			trace: { from: from === CLIENTS ? undefined : from, to: known && to },
+			trace: { from: from === CLIENTS ? undefined : from, to: known ? to : undefined },
 			notes: known ? [] : hostNotes([...calls.filter(c => c.From === from), ...drops.filter(d => d.from === from)]),
 		});
+	}
+
+	const tunnel = rates.published.get(GATEWAY);
+	if (tunnel) {
+		const trace = { to: GATEWAY }, callers = new Set([...lines.values()].map(l => l.from).filter(isPeer));
+		boxes.set(GATEWAY, { id: GATEWAY, kind: 'port', title: 'VPN', trace });
+		line(CLIENTS, GATEWAY, { ...flow(0, tunnel.bytes), label: '', trace });
+		for (const peer of callers) line(GATEWAY, peer, { trace: { from: peer } });
 	}
 	return { boxes: [...boxes.values()], lines: [...lines.values()] };
 }

@@ -8,7 +8,7 @@ import { groupBy } from '../core/cluster.js';
  * @typedef {{x: number, y: number, width: number, height: number, column: number, left: Place[]}} Place y: of its middle; left: its neighbours there
  */
 
-const SIZES = { clients: [104, 44], outside: [104, 44], port: [92, 32], service: [176, 64], container: [176, 44], passage: [0, 8] };
+const SIZES = { clients: [104, 44], outside: [104, 44], port: [92, 32], service: [176, 64], container: [176, 44], peer: [176, 44], passage: [0, 8] };
 const GAP_X = 92, GAP_NOTES = 170, GAP_PORTS = 56, GAP_Y = 26, MARGIN = 20;
 
 /**

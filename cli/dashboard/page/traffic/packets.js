@@ -6,6 +6,7 @@ import { h, redraw } from '../core/dom.js';
 import { clock } from '../core/format.js';
 import { address, here } from '../core/router.js';
 import { card, command, link, notice, row } from '../parts/widgets.js';
+import { isPeer } from './calls.js';
 
 /**
  * @typedef {import('../core/types.js').Packet} Packet
@@ -96,6 +97,7 @@ const serviceOf = name => name && (serviceNamed(name) ?? serviceNamed(name.repla
 
 /** @param {Packet} p */
 function calledBy(p) {
+	if (p.ToName && isPeer(p.ToName)) return p.ToName;
 	const port = Number(/:(\d+)$/.exec(p.To ?? '')?.[1]), atNode = p.Hook === 'uplink' || p.Hook === 'host';
 	const published = atNode && [...cluster.services.values()].find(s => s.Endpoint?.Ports?.some(({ PublishedPort }) => PublishedPort === port));
 	return serviceOf(p.ToName) ?? serviceOf(p.Target) ?? (published ? published.Spec.Name : p.To ?? '');

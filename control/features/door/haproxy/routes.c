@@ -659,7 +659,7 @@ static void put_callers(struct build *b)
 		if (!s && !ID_EMPTY(e->service))
 			continue;
 
-		bool has_name = s && is_word(s->name, ALPHANUMERIC "_.-", CALLER_MAX);
+		bool has_name = s && is_word(s->name, ALPHANUMERIC "_.:-", CALLER_MAX);
 		char name[CALLER_MAX + 2];
 		snprintf(name, sizeof(name), "@%s", has_name ? s->name : "-");
 		put(b, name, "=caller/%02X%02X%02X%02X/", ip.b[12], ip.b[13], ip.b[14], ip.b[15]);

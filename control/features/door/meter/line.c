@@ -155,7 +155,9 @@ bool door_line_parse(const char *text, size_t n, struct door_line *out)
 
 	struct word route = next_word(&p, end);
 	struct word service = next_word(&p, end);
-	struct word name = word_before(word_before(route, '/'), ':');
+	struct word name = word_before(route, '/');
+	if (name.n && *name.p != *DOOR_CALLER) /* A caller may be "vpn:laptop". */
+		name = word_before(name, ':');
 	if (!name.n || name.n > DOOR_HOST_MAX || !service.n || numbers[STATUS] > STATUS_MAX)
 		return false;
 

@@ -105,7 +105,7 @@ static bool is_caller(const char *name)
 
 static bool name_is_valid(const char *name)
 {
-	static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-";
+	static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.:-";
 	if (!is_caller(name))
 		return door_host_is_valid(name);
 

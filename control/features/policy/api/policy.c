@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* /_mesh/policy: who may begin a connection with whom. */
+#include "base/os/clock.h"
 #include "control/features/policy/api/handlers.h"
 #include "control/features/policy/call.h"
 #include "control/features/policy/row.h"
@@ -83,7 +84,7 @@ static void read_givens(const struct map *records, struct policy_givens *out)
 static void answer_test(struct req *r, const struct store *s, const struct map *records)
 {
 	struct mesh_err err = { 0 };
-	struct policy_call call = { 0 };
+	struct policy_call call = { .now = clock_wall_ns() };
 	struct policy_verdicts v = { 0 };
 	CLEAN_VEC struct policy_givens givens = { 0 };
 	int rc = read_call(r, s, &call, &err);

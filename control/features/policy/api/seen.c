@@ -4,6 +4,7 @@
 #include "control/features/policy/api/handlers.h"
 #include "control/manager/exposure/inside.h"
 #include "control/model/labels/hosts.h"
+#include "control/model/labels/peers.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
@@ -12,15 +13,34 @@
 /* Who has which IPv4 address of the cluster's networks. */
 struct owners {
 	const struct store *s;
-	struct map by_addr; /* -> struct md_service, borrowed, or standalone */
+	struct map by_addr; /* -> the name of a service or peer, borrowed, or standalone */
+	struct map peers;   /* id -> "vpn:NAME" */
 	struct dp_inside inside;
 };
-static const struct md_service standalone; /* stands for a container that no rule can name */
+static const char standalone[] = ""; /* stands for a container that no rule can name */
 
-static void own(struct owners *o, const char *addr, const struct md_service *svc)
+static void own(struct owners *o, const char *addr, const char *name)
 {
 	CLEAN_FREE char *ip = md_addr4(addr);
-	map_put(&o->by_addr, ip, (void *)(uintptr_t)svc);
+	map_put(&o->by_addr, ip, (void *)(uintptr_t)name);
+}
+
+/* Returns the name of the service or peer with this id, or NULL. */
+static const char *name_of(const struct owners *o, const char *id)
+{
+	const struct md_service *svc = store_get(o->s, STORE_SERVICE, id);
+	return svc ? svc->spec.name : map_get(&o->peers, id);
+}
+
+static void find_peers(struct owners *o)
+{
+	STORE_EACH(o->s, STORE_PEER, struct md_peer, p) {
+		char *name = xasprintf(MD_PEER_PREFIX "%s", p->name);
+		map_put(&o->peers, p->meta.id, name);
+		LIST_EACH(&p->grants, const struct md_grant, g)
+			if (g->addr && md_grant_fits(g, store_by_name(o->s, STORE_NETWORK, g->network)))
+				own(o, g->addr, name);
+	}
 }
 
 /* Connections outlast their tasks by a minute, unless somebody else has got the address. */
@@ -28,20 +48,20 @@ static void find_owners(struct owners *o)
 {
 	for (int live = 0; live <= 1; live++)
 		STORE_EACH(o->s, STORE_TASK, struct md_task, t) {
-			const struct md_service *svc =
-				ID_EMPTY(t->service) ? &standalone : store_get(o->s, STORE_SERVICE, t->service.s);
-			for (size_t i = 0; svc && md_task_ended(t) == !live && i < t->attachments.n; i++)
+			const char *name = ID_EMPTY(t->service) ? standalone : name_of(o, t->service.s);
+			for (size_t i = 0; name && md_task_ended(t) == !live && i < t->attachments.n; i++)
 				if (t->attachments.v[i].addresses.n)
-					own(o, t->attachments.v[i].addresses.v[0], svc);
+					own(o, t->attachments.v[i].addresses.v[0], name);
 		}
 	STORE_EACH(o->s, STORE_SERVICE, struct md_service, svc)
 		for (size_t i = 0; i < svc->endpoint.vips.n; i++)
 			if (svc->endpoint.vips.v[i].addr)
-				own(o, svc->endpoint.vips.v[i].addr, svc);
+				own(o, svc->endpoint.vips.v[i].addr, svc->spec.name);
+	find_peers(o);
 }
 
 /* text: an address of a network of the cluster. NULL: nobody has it. */
-static const struct md_service *owner(const struct owners *o, const char *text)
+static const char *owner(const struct owners *o, const char *text)
 {
 	struct ip_addr ip, net6, v4;
 	char plain[IP_ADDR_TEXT_MAX];
@@ -57,8 +77,8 @@ static const struct md_service *owner(const struct owners *o, const char *text)
 /* "outside" for the empty address; NULL: nobody. */
 static const char *name_at(const struct owners *o, const char *addr)
 {
-	const struct md_service *svc = *addr ? owner(o, addr) : NULL;
-	return !*addr ? "outside" : svc == &standalone ? addr : svc ? svc->spec.name : NULL;
+	const char *name = *addr ? owner(o, addr) : "outside";
+	return name == standalone ? addr : name;
 }
 
 static json_int_t port_of(const json_t *call)
@@ -138,15 +158,15 @@ static void add_recent(const struct owners *o, const json_t *calls, struct map *
 
 	json_array_foreach(calls, i, c) {
 		const char *called = md_json_text(c, "Service");
-		const struct md_service *from = store_get(o->s, STORE_SERVICE, md_json_text(c, "From"));
-		const struct md_service *to = store_get(o->s, STORE_SERVICE, called);
+		const char *from = name_of(o, md_json_text(c, "From"));
+		const char *to = name_of(o, called);
 		if (!from || (*called && !to))
 			continue;
 
-		CLEAN_FREE char *key = call_key(from->spec.name, to ? to->spec.name : "outside", port_of(c));
+		CLEAN_FREE char *key = call_key(from, to ?: "outside", port_of(c));
 		map_put(seen, key, map_get(seen, key));
 		if (!to)
-			add_host(o, from->spec.name, c, hosts);
+			add_host(o, from, c, hosts);
 	}
 }
 
@@ -217,6 +237,7 @@ static void write_calls(struct jw *w, const struct store *s, const struct map *r
 	}
 	jw_close(w, '}');
 	map_fini(&o.by_addr);
+	map_free_values(&o.peers);
 	vec_fini(&o.inside);
 }
 

@@ -5,6 +5,7 @@
 #include "base/core/mem.h"
 #include "control/model/labels/hosts.h"
 #include "control/model/labels/labels.h"
+#include "control/model/labels/peers.h"
 
 /* Returns the first part as "host NAME PORT" or "service NAME PORT", or the error. */
 static char *parsed(const char *label, const char *value)
@@ -51,6 +52,22 @@ static void a_service_may_be_called_dns(void **)
 	expect(MD_LABEL_ALLOW_TO, "DNS:53", "service DNS 53");
 	expect(MD_LABEL_ALLOW_TO, "mydns:53", "service mydns 53");
 	expect(MD_LABEL_ALLOW_FROM, "dns:53", "service dns 53");
+}
+
+static void a_peer_is_no_port_of_the_service_vpn(void **)
+{
+	expect(MD_LABEL_ALLOW_FROM, "vpn:laptop", "service vpn:laptop 0");
+	expect(MD_LABEL_ALLOW_TO, "vpn:3d-printer:631,db", "service vpn:3d-printer 631");
+	expect(MD_LABEL_ALLOW_FROM, "vpn", "service vpn 0");
+	expect(MD_LABEL_ALLOW_FROM, "vpn:5432,db", "service vpn 5432");
+	expect(MD_LABEL_ALLOW_FROM, "vpn:5432:80", "is none of SERVICE");
+	expect(MD_LABEL_ALLOW_FROM, "vpn:", "does not end with a port");
+	expect(MD_LABEL_ALLOW_FROM, "vpn:laptop:0", "does not end with a port");
+	expect(MD_LABEL_ALLOW_FROM, "vpn:Laptop", "names no peer");
+	expect(MD_LABEL_ALLOW_FROM, "vpn:*", "names no peer");
+	expect(MD_LABEL_ALLOW_FROM, "vpn:[nas]:80", "names no peer");
+	expect(MD_LABEL_ALLOW_TO, "vpn:nas:1:2", "names no peer");
+	assert_false(md_peer_name_is_valid("5432") || md_peer_name_is_valid("") || md_peer_name_is_valid("a-"));
 }
 
 static void mistakes_are_named(void **)
@@ -113,6 +130,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(names_are_folded),
 		cmocka_unit_test(a_service_may_be_called_dns),
+		cmocka_unit_test(a_peer_is_no_port_of_the_service_vpn),
 		cmocka_unit_test(mistakes_are_named),
 		cmocka_unit_test(names_are_bounded),
 	};

@@ -3,6 +3,8 @@
 #include "tests/support/test.h"
 #include "tests/support/why_world.h"
 
+#include "control/model/network/vpn.h"
+
 /* The task of web runs on n1, and db has none. */
 static void drops_on(unsigned node, const char *record)
 {
@@ -243,6 +245,51 @@ static void the_advice_for_a_stack_keeps_the_entries_of_other_callers(void **)
 	assert_non_null(strstr(first, "\"shop_api,shop_cron\""));
 }
 
+static void each_refused_peer_is_proposed(void **)
+{
+	drops_on(1, "{'Drops':[{'Reason':'allow_from','FromName':'vpn:laptop','From':'10.0.1.9:4000','ToName':'web.1','"
+	            "Count':1},"
+	            "{'Reason':'allow_from','FromName':'vpn:nas','ToName':'web.1','Count':1}]}");
+	smap_set(&web->spec.labels, "mesh.allow.from", "db");
+
+	expect("web", "warning drops: packets from vpn:laptop to web", "mesh.allow.from=db,vpn:laptop web");
+	expect("web", "warning drops: packets from vpn:laptop to web", "mesh.allow.from=db,vpn:laptop,vpn:nas web");
+}
+
+static struct md_peer *calls_nas(const char *label)
+{
+	struct md_peer *p = store_tx_create(tx, STORE_PEER, id('p', 1));
+	p->name = xstrdup("nas");
+	p->server = true;
+	web = add_service(1, "web", "");
+	if (label)
+		smap_set(&web->spec.labels, "mesh.allow.to", label);
+	report_outcomes(
+		id('n', 1), add_task(web, MD_TASK_RUNNING, 100),
+		"'Calls':[{'Kind':'service','Peer':'vpn:nas','Port':22,'Failure':'dropped','Reason':'default_deny',"
+		"'Failures':{'Count':9,'First':90000,'Last':99000}}]");
+	return p;
+}
+
+static void a_failed_call_to_a_peer_is_explained(void **)
+{
+	calls_nas("db");
+	expect("web", "warning policy: it calls vpn:nas:22, which a rule forbids", "mesh.allow.to=db,vpn:nas web");
+
+	anew();
+	calls_nas(NULL);
+	expect("web", "warning policy", "meshctl policy record --to web");
+	assert_null(strstr(assess("web"), "--label-add"));
+
+	anew();
+	calls_nas("vpn:nas:22");
+	assert_string_equal(assess("web"), "");
+
+	anew();
+	calls_nas("vpn:nas:22")->server = false;
+	expect("web", "warning", "which is no server");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -251,6 +298,8 @@ int main(void)
 		TEST(a_refusal_is_told_at_both_ends),
 		TEST(drops_without_ends_are_told_of_services_with_such_a_rule),
 		TEST(no_reason_hides_another),
+		TEST(each_refused_peer_is_proposed),
+		TEST(a_failed_call_to_a_peer_is_explained),
 		TEST(a_refused_name_is_proposed),
 		TEST(a_forbidden_name_is_told_once),
 		TEST(a_refusal_is_told_until_a_rule_allows_the_call),

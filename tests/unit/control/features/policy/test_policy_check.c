@@ -2,8 +2,11 @@
 /* "meshctl policy": who may begin a connection with whom, and the rule that decides. */
 #include "tests/support/orch_services.h"
 
+#include "control/features/policy/call.h"
 #include "control/features/policy/check.h"
 #include "control/features/policy/row.h"
+#include "control/manager/admission/admission.h"
+#include "control/manager/feature/feature.h"
 #include "control/model/objects/network.h"
 
 static void add_network(struct world *w, const char *name, const char *subnet, const char *option, bool internal)
@@ -262,12 +265,120 @@ static void a_row_names_who_gets_through(void **)
 	world_close(&w);
 }
 
+static void add_peer(struct world *w, const char *name, bool server, unsigned host)
+{
+	static const char *const networks[] = { "net", "shut" };
+	struct store_tx *tx = store_tx_new(w->s, w->now);
+	struct md_peer *p = store_tx_create(tx, STORE_PEER, name);
+
+	p->name = xstrdup(name);
+	p->server = server;
+	p->expires_at = w->now + 3600 * NS_PER_SEC;
+	for (unsigned i = 0; i < ARRAY_SIZE(networks); i++) {
+		const struct md_network *n = store_by_name(w->s, STORE_NETWORK, networks[i]);
+		*LIST_ADD(&p->grants) = (struct md_grant){ .network = xstrdup(networks[i]),
+			                                   .subnet = xstrdup(n->ipam.configs.v[0].subnet),
+			                                   .gateway = xstrdup(n->ipam.configs.v[0].gateway),
+			                                   .addr = xasprintf("10.%u.0.%u", 7 + i, host) };
+	}
+	assert_int_equal(world_commit(w, tx), 0);
+}
+
+static void shop_with_peers(struct world *w)
+{
+	shop(w);
+	ADD(w, "vpn", .networks = { "net" });
+	ADD(w, "admin", .networks = { "net" }, .from = "vpn:laptop:80,vpn:gone,vpn:5432");
+	ADD(w, "backup", .networks = { "shut" }, .to = "vpn:nas:22,vpn:laptop");
+	world_run(w);
+
+	struct store_tx *tx = store_tx_new(w->s, w->now);
+	struct md_vpn *v = store_tx_create(tx, STORE_VPN, MD_VPN_ID);
+	v->enabled = true;
+	assert_int_equal(world_commit(w, tx), 0);
+	add_peer(w, "laptop", false, 200);
+	add_peer(w, "nas", true, 201);
+}
+
+#define ADMIN_REFUSES "no on net: mesh.allow.from=vpn:laptop:80,vpn:gone,vpn:5432 of admin"
+
+static void rules_name_peers(void **)
+{
+	static const char *const rows[][3] = {
+		{ "vpn:laptop", "admin:80", "yes on net: mesh.allow.from=vpn:laptop:80 of admin" },
+		{ "10.7.0.200", "admin:80", "yes on net: mesh.allow.from=vpn:laptop:80 of admin" },
+		{ "vpn", "admin:5432", "yes on net: mesh.allow.from=vpn:5432 of admin" },
+		{ "vpn:laptop", "admin:5432", ADMIN_REFUSES },
+		{ "vpn:nas", "admin:80", ADMIN_REFUSES },
+		{ "vpn:laptop", "cache:80", "no on shut: mesh.default=deny of network shut" },
+		{ "vpn:laptop", "alone:80", "no: no common network" },
+		{ "backup", "vpn:nas:22", "yes on shut: mesh.allow.to=vpn:nas:22 of backup" },
+		{ "backup", "vpn:nas:80", "no on shut: mesh.allow.to=vpn:nas:22,vpn:laptop of backup" },
+		{ "other", "vpn:nas:22",
+		  "yes on net: no rule forbids it; no on shut: mesh.default=deny of network shut" },
+		{ "backup", "vpn:laptop", "no: vpn:laptop was not added with --server" },
+		{ "vpn:laptop", "vpn:nas", "no: no peer reaches another" },
+		{ "vpn:laptop", "outside", "no: the VPN connects a peer only with the tasks of its networks" },
+		{ "vpn:gone", "admin", "'gone' is no peer: see meshctl vpn ls" },
+	};
+	struct world w;
+	struct policy_row row;
+
+	shop_with_peers(&w);
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		CLEAN_FREE char *got = answer(&w, rows[i][0], rows[i][1]);
+		assert_string_equal(got, rows[i][2]);
+	}
+
+	policy_row(w.s, world_service(&w, "admin"), &row);
+	CLEAN_FREE char *listed = joined(&row);
+	assert_string_equal(listed, "policy | vpn:laptop:80 vpn:5432 | everybody | vpn:gone (no such peer)");
+	policy_row_fini(&row);
+	world_close(&w);
+}
+
+static void an_expired_peer_may_not_call(void **)
+{
+	struct world w;
+	struct policy_verdicts v = { 0 };
+
+	shop_with_peers(&w);
+	const struct md_peer *p = store_by_name(w.s, STORE_PEER, "laptop");
+	const struct policy_call call = { { .peer = p }, { .service = world_service(&w, "admin") }, 80, p->expires_at };
+	assert_null(policy_call_check(w.s, &call, &(struct policy_givens){ 0 }, &v));
+	assert_false(policy_verdicts_allow(&v));
+	assert_string_equal(v.on.v[0].rule, "vpn:laptop has expired");
+	policy_verdicts_fini(&v);
+	world_close(&w);
+}
+
+static void no_label_names_a_peer_while_a_manager_is_older(void **)
+{
+	extern const struct feature policy_feature;
+	struct mesh_err err = { 0 };
+	struct world w;
+
+	shop_with_peers(&w);
+	const struct admission a = { .store = w.s };
+	const struct md_service_spec *spec = &world_service(&w, "admin")->spec;
+	assert_int_equal(policy_feature.admit_service(&a, spec, NULL, &err), 0);
+
+	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = STORE_LEVEL_DATA);
+	spec = &world_service(&w, "admin")->spec;
+	assert_int_equal(policy_feature.admit_service(&a, spec, NULL, &err), MESH_E_CONFLICT);
+	assert_non_null(strstr(err.msg, "upgrade all managers first"));
+	world_close(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_rule_that_decides),
 		cmocka_unit_test(addresses_name_services),
 		cmocka_unit_test(a_row_names_who_gets_through),
+		cmocka_unit_test(rules_name_peers),
+		cmocka_unit_test(an_expired_peer_may_not_call),
+		cmocka_unit_test(no_label_names_a_peer_while_a_manager_is_older),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
