@@ -383,7 +383,7 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	"  mesh.http.match.header.NAME=REGEX       with such a header,\n"                                              \
 	"  mesh.http.match.query.NAME=REGEX        and with such a parameter\n"                                        \
 	"  mesh.http.priority=NUMBER               a route with a higher one is tried first\n"                         \
-	"  mesh.http.sources=RANGE[,...]           only these clients may use the route\n"                             \
+	"  mesh.http.sources=RANGE|vpn[:PEER],...  only these clients may use the route\n"                             \
 	"  mesh.http.ratelimit=REQUESTS/PERIOD     for each client, such as 100/1s\n"                                  \
 	"  mesh.http.ratelimit.burst=REQUESTS      how many may come at once\n"                                        \
 	"  mesh.http.cors.origins=ORIGIN[,...]     pages from there may read answers,\n"                               \

@@ -149,3 +149,19 @@ int peer_routes_set(const struct peer_route *routes, size_t n, int tunnel)
 	rtnl_close(s);
 	return rc;
 }
+
+int peer_routes_add_source(const struct peer_route *route)
+{
+	CLEAN_VEC struct ip_addrs have = { 0 };
+	struct mnl_socket *s = rtnl_open();
+	if (!s)
+		return -errno;
+
+	int rc = read_sources(s, family_of(&route->addr), &have);
+	if (!rc)
+		rc = set_route_from(s, route);
+	if (!rc && !ip_addrs_have(&have, &route->addr))
+		rc = change_rule(s, RTM_NEWRULE, &route->addr);
+	rtnl_close(s);
+	return rc;
+}

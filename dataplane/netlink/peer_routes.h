@@ -16,3 +16,5 @@ struct peer_route {
 
 /* Also removes the routes of other addresses. tunnel: the index of the device behind which the peers are. -errno. */
 [[nodiscard]] int peer_routes_set(const struct peer_route *routes, size_t n, int tunnel);
+/* Makes only the rule for this source, and its table. It serves in any namespace. -errno. */
+[[nodiscard]] int peer_routes_add_source(const struct peer_route *route);

@@ -11,7 +11,8 @@ static SCHEMA(SF(1, ID, "id", id, 0),
               SF(3, BOOL, "server", server, 0),
               SF(4, I64, "expires_at", expires_at, 0),
               SF(5, STR, "endpoint", endpoint, 0),
-              SF_LIST(6, "grants", grants, dp_grant, 0));
+              SF_LIST(6, "grants", grants, dp_grant, 0),
+              SF(7, MAP, "hosts", hosts, 0));
 #undef T
 
 #define T dp_gateway

@@ -4,6 +4,9 @@
 
 #include "dataplane/state/state.h"
 
+/* The proxy of the gateway's node has this address on a link of its own to the gateway. Only peers can connect to it. */
+#define DP_PEERS_PROXY "169.254.0.80"
+
 /* A peer's place on a network, where it also has an endpoint and a service with its id. */
 struct dp_grant {
 	network_id network;
@@ -18,6 +21,7 @@ struct dp_peer {
 	int64_t expires_at; /* ns since 1970; 0: never */
 	char *endpoint;     /* "ADDRESS PORT", from which a gateway has last heard it; may be NULL */
 	SCH_LIST(struct dp_grant) grants;
+	struct str_map hosts; /* a host name that is open to it -> the gateway address by which it reaches the proxy */
 };
 
 /* Only the node that runs it gets it. It has an endpoint with its id on the ingress network. */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Attaches the VPN's gateway and its peers like tasks. The part "gateway" does what is inside their namespace. */
+#include "dataplane/parts/dns/part.h"
 #include "dataplane/parts/gateway/part.h"
 #include "dataplane/thread/thread.h"
 
@@ -28,8 +29,11 @@ static void detach_others(struct dp *d, const struct gateway_attaches *wanted)
 static void attach(struct dp *d, const struct dp_attach *a)
 {
 	struct mesh_err err = { 0 };
-	if (tasks_is_attached(&d->node, a))
+	if (tasks_is_attached(&d->node, a)) {
+		dns_reattach(d->parts.dns, a,
+		             map_get(&d->node.tasks, a->task.s)); /* Its host names may have changed. */
 		return;
+	}
 
 	int rc = tasks_attach_now(d, a, &err);
 	if (rc)

@@ -100,6 +100,18 @@ static bool is_range(const char *s)
 	return is_of(s, DIGITS "abcdefABCDEF.:/") && !ip_addr_parse(s, &ip, NULL);
 }
 
+static bool is_peer_source(const char *s)
+{
+	if (starts_with(s, DOOR_SOURCE_PEER))
+		return is_of(s + strlen(DOOR_SOURCE_PEER), "abcdefghijklmnopqrstuvwxyz" DIGITS "-");
+	return streq(s, DOOR_SOURCE_VPN);
+}
+
+static bool is_source(const char *s)
+{
+	return is_range(s) || is_peer_source(s);
+}
+
 static bool is_origin(const char *s)
 {
 	struct url url = url_parse(s, URL_WEB);
@@ -284,7 +296,7 @@ static const struct option {
 	{ "match.query.", .check = check_regex, .suffix = is_name },
 	{ "priority", is_number, "a number of 0 to 1000000000" },
 	{ DOOR_HTTP2, is_bool, A_BOOL },
-	{ "sources", is_range, "an address or range, such as 192.0.2.0/24", LIST | PROTECTS },
+	{ DOOR_SOURCES, is_source, "an address or range, such as 192.0.2.0/24, vpn, or vpn:PEER", LIST | PROTECTS },
 	{ "ratelimit", .check = check_rate },
 	{ "ratelimit.burst", is_count, "a number of 1 to 1000000", 0, "ratelimit" },
 	{ "cors.origins", is_origin, "* or an origin without a path, such as https://app.example.com", LIST },
@@ -479,6 +491,16 @@ bool door_options_protect(const struct str_map *options)
 {
 	LIST_EACH(options, const struct str_pair, p)
 		if (protects(p->key))
+			return true;
+	return false;
+}
+
+bool door_options_name_peers(const struct str_map *options)
+{
+	CLEAN_STRS struct str_list sources = { 0 };
+	door_option_list(smap_get(options, DOOR_SOURCES), &sources);
+	for (size_t i = 0; i < sources.n; i++)
+		if (is_peer_source(sources.v[i]))
 			return true;
 	return false;
 }

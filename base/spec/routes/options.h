@@ -10,6 +10,9 @@
 #include "base/spec/routes/regex.h"
 
 #define DOOR_MATCH "match." /* begins the keys of the rules that choose a route */
+#define DOOR_SOURCES "sources"
+#define DOOR_SOURCE_VPN "vpn"   /* among the sources: the peers that were granted a network of the service */
+#define DOOR_SOURCE_PEER "vpn:" /* among the sources: the peer whose name follows */
 #define DOOR_AUTH_BASIC "auth.basic"
 #define DOOR_AUTH_FORWARD "auth.forward"
 #define DOOR_AUTH_CLIENT "auth.client"
@@ -31,6 +34,8 @@ bool door_option_is(const char *key, const char *option);
 bool door_options_authenticate(const struct str_map *options);
 /* Do they keep some clients out? */
 bool door_options_protect(const struct str_map *options);
+/* Do their sources name the VPN, or a peer of it? */
+bool door_options_name_peers(const struct str_map *options);
 /* The rules of sorted options, as "match.method=GET match.path=^/x"; "": none. The caller frees. */
 char *door_options_rules(const struct str_map *options);
 /* Appends each rule as "KEY=VALUE". */

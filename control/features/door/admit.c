@@ -6,6 +6,7 @@
 #include "base/spec/routes/options.h"
 #include "control/features/door/auth.h"
 #include "control/features/door/certs/own.h"
+#include "control/features/door/peers.h"
 #include "control/features/door/roots.h"
 #include "control/features/door/routes/clash.h"
 #include "control/manager/admission/rpc_error.h"
@@ -285,6 +286,10 @@ static int admit_names(const struct admission *a, const struct md_service_spec *
 	if (rc)
 		return rc;
 	rc = auth_admit(a, spec, err);
+	if (rc)
+		return rc;
+
+	rc = peers_admit(a, spec, err);
 	if (rc)
 		return rc;
 

@@ -203,6 +203,15 @@ static void mark_routes_with_secrets(struct disp *d)
 			disp_mark(d, 'R', svc->meta.id, NULL);
 }
 
+/* Whether a route admits a peer depends on the peer and on the networks. */
+static void mark_routes_with_sources(struct disp *d)
+{
+	mark_inheritors(d);
+	STORE_EACH(disp_store(d), STORE_SERVICE, struct md_service, svc)
+		if (md_http_any_has(&svc->spec.labels, DOOR_SOURCES))
+			disp_mark(d, 'R', svc->meta.id, NULL);
+}
+
 static void mark_proxy(struct disp *d, const struct md_node *n)
 {
 	if (n && n->proxy_addr)
@@ -267,7 +276,12 @@ void door_mark_objects(struct disp *d, const struct store_event *ev)
 	case STORE_NETWORK:
 		if (((const struct md_network *)o)->spec.ingress)
 			mark_all_routes(d);
+		if (store_count(disp_store(d), STORE_PEER))
+			mark_routes_with_sources(d);
 		mark_all_internal(d);
+		break;
+	case STORE_PEER:
+		mark_routes_with_sources(d);
 		break;
 	default:
 		break;

@@ -5,6 +5,7 @@
 #include "control/features/door/auth.h"
 #include "control/features/door/certs/stored.h"
 #include "control/features/door/internal.h"
+#include "control/features/door/peers.h"
 #include "control/features/door/roots.h"
 #include "control/features/door/routes/clash.h"
 #include "control/features/door/routes/checks.h"
@@ -92,6 +93,7 @@ static void put_inner_routes(const struct store *s, const struct md_service *svc
 		put_route(s, svc, l, h, r);
 		smap_set_all(&r->options, &h->options);
 		put_auth(s, svc, h, r);
+		peers_of_route(s, svc, h, &r->peers);
 		put_calls(s, svc, h, r);
 		if (roots_of_route(s, &svc->spec.labels, h, &r->roots, NULL))
 			free(TAKE(r->roots));

@@ -4,6 +4,7 @@
 #include <netinet/in.h>
 
 #include "control/features/policy/rules.h"
+#include "control/features/vpn/hosts.h"
 #include "control/features/vpn/vpn.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
@@ -120,6 +121,7 @@ static bool fill_gateway(const struct store *s, const struct world_ref *ref, voi
 	bytes_set(&o->private_key, v->private_key.p, v->private_key.n);
 	STORE_EACH(s, STORE_PEER, struct md_peer, p)
 		put_peer(s, v, p, LIST_ADD(&o->peers));
+	vpn_put_hosts(s, o);
 	return true;
 }
 
@@ -210,8 +212,11 @@ void vpn_mark(struct disp *d, const struct store_event *ev)
 
 	if (ev && ev->object == STORE_SERVICE) {
 		mark_servers(d, ev);
+		if (vpn_hosts_may_change(ev))
+			mark_gateway(d, v);
 		return;
 	}
+
 	if (ev && ev->object == STORE_PEER) {
 		mark_peer(d, ev->new ?: ev->old);
 	} else if (ev && ev->object == STORE_NETWORK) {

@@ -69,6 +69,7 @@ static const struct sch_field route_fields[] = {
 	SF_LIST(34, "checks", checks, door_check, 0),
 	SF(50, ID, "network", network, 0),
 	SF(51, STRS, "near", near, 0),
+	SF(52, STRS, "peers", peers, 0),
 	SF_SUB(25, LIST_OF, "routes", routes, door_route, &inner_route_schema, 0), /* stays the last row */
 };
 const struct schema door_route_schema = { "door_route", sizeof(struct T), route_fields, ARRAY_SIZE(route_fields) };

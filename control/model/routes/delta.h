@@ -83,6 +83,7 @@ struct door_route {
 	char *roots;              /* PEM, for the certificates of its tasks; NULL: nobody gets in if it names some */
 	char *authority;          /* PEM, for the certificates of clients; NULL: nobody gets in if it names one */
 	struct door_target *auth; /* the service of forward authentication; NULL: nobody gets in */
+	struct str_list peers;    /* IPv4 addresses of the VPN's peers that its option sources admits */
 
 	/*
 	 * Only a variant has these (control/features/door/routes/variants.h). One with further rules has no paths, because a

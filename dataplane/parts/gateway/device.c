@@ -125,6 +125,7 @@ static void add_addresses(const struct device_peer *p, struct rules_addresses *o
 {
 	int64_t left_ms = (p->peer->expires_at - clock_wall_ns()) / NS_PER_MS;
 	struct rules_address a = { .server = p->peer->server,
+		                   .has_hosts = p->peer->hosts.n > 0,
 		                   .dns_udp_port = p->task->dns_udp_port,
 		                   .dns_tcp_port = p->task->dns_tcp_port };
 

@@ -7,6 +7,8 @@
 #include "dataplane/netlink/netns.h"
 #include "dataplane/parts/gateway/device.h"
 #include "dataplane/parts/gateway/keeper.h"
+#include "dataplane/parts/gateway/proxy_link.h"
+#include "dataplane/state/links.h"
 
 constexpr int64_t RETRY_NS = 2 * NS_PER_SEC;
 
@@ -19,6 +21,8 @@ struct gateway_part {
 	bool is_due;             /* Something other than the desired state has changed. */
 	int64_t retry_at;        /* 0: nothing has failed */
 	int64_t next_expiry;     /* ns since 1970; 0: none */
+	pid_t proxy;             /* what proxy_pid returned when the link was last set */
+	char *link_problem;      /* as last logged */
 	char *problem;           /* of the gateway itself */
 	char *logged;            /* the last one */
 	struct str_map failures; /* id of a peer -> why it is not attached */
@@ -124,6 +128,15 @@ static void add_attach(struct dp_attach *a, struct gateway_attaches *out)
 		dp_attach_free(a);
 }
 
+static void add_hosts(struct dp_attach *a, const struct dp_peer *p)
+{
+	LIST_EACH(&p->hosts, const struct str_pair, host) {
+		CLEAN_FREE char *link = xasprintf(DNS_LINK_ADDRESS "%s", host->value ?: "");
+		if (host->key)
+			smap_set(&a->links, host->key, link);
+	}
+}
+
 static void add_peers(struct gateway_part *self, const struct dp_gateway *g, struct gateway_attaches *out)
 {
 	int64_t now = clock_wall_ns();
@@ -136,6 +149,7 @@ static void add_peers(struct gateway_part *self, const struct dp_gateway *g, str
 		struct dp_attach *a = attach_new(self, DP_ATTACH_PEER, &p->id);
 		LIST_EACH(&p->grants, const struct dp_grant, grant)
 			add_network(self->node, a, &grant->network, grant->addr);
+		add_hosts(a, p);
 		add_attach(a, out);
 	}
 }
@@ -244,6 +258,28 @@ static int admit(struct gateway_part *self, const struct dp_gateway *g, struct m
 	return rc;
 }
 
+/* Returns 0 unless this node's proxy is attached. */
+static pid_t proxy_pid(const struct gateway_part *self)
+{
+	const struct dp_task *proxy = map_get(&self->node->tasks, self->node->desired.self.s);
+	return proxy ? proxy->pid : 0;
+}
+
+/* The peers reach their networks without the link, so its failure does not stop the gateway. */
+static void link_proxy(struct gateway_part *self)
+{
+	struct mesh_err err = { 0 };
+
+	self->proxy = proxy_pid(self);
+	int rc = self->proxy && self->keeper.pid ? proxy_link_set(self->keeper.pid, self->proxy, &err) : 0;
+	const char *problem = rc ? mesh_err_text(&err, rc) : NULL;
+	if (problem)
+		self->retry_at = clock_mono_ns() + RETRY_NS;
+	if (problem && !streq(problem, self->link_problem))
+		log_warn("the VPN's peers reach no host name reason=\"%s\"", problem);
+	str_set(&self->link_problem, problem);
+}
+
 void gateway_admit(struct gateway_part *self)
 {
 	const struct dp_gateway *g = wanted(self);
@@ -255,6 +291,7 @@ void gateway_admit(struct gateway_part *self)
 	if (self->problem && !streq(self->problem, self->logged))
 		log_warn("the VPN's gateway does not run reason=\"%s\"", self->problem);
 	str_set(&self->logged, self->problem);
+	link_proxy(self);
 	renew_status(self);
 }
 
@@ -287,6 +324,7 @@ static void on_poll(void *arg, const struct turn *turn)
 	if (!self->node->desired.whole && keeper_has_ended(&self->keeper))
 		stop(self);
 	self->is_due |= keeper_has_ended(&self->keeper) || device_needs_repair(&self->device);
+	self->is_due |= self->proxy != proxy_pid(self);
 	self->is_due |= self->retry_at && self->retry_at <= turn->now;
 	self->is_due |= self->next_expiry && self->next_expiry <= clock_wall_ns();
 	if (turn->second && !self->is_due)
@@ -307,6 +345,7 @@ static void on_close(void *arg)
 	forget_key(self);
 	free(self->problem);
 	free(self->logged);
+	free(self->link_problem);
 	smap_clear(&self->failures);
 	sch_clear(&dp_gateway_status_schema, &self->status);
 	pthread_mutex_destroy(&self->lock);

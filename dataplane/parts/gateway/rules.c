@@ -3,6 +3,9 @@
 
 #include <inttypes.h>
 
+#include "dataplane/parts/gateway/proxy_link.h"
+#include "dataplane/state/gateway.h"
+
 struct writer {
 	const struct rules_in *in;
 	bool ipv6;
@@ -20,6 +23,7 @@ static void put_sets(const struct writer *w)
 	buf_printf(w->text, "set links { type ifname . %s; }\n", type);
 	if (w->ipv6)
 		return;
+	buf_puts(w->text, "map proxy { type ipv4_addr . ipv4_addr : ipv4_addr; }\n");
 	buf_puts(w->text, "map dns_udp { type ipv4_addr . ipv4_addr : ipv4_addr . inet_service; }\n");
 	buf_puts(w->text, "map dns_tcp { type ipv4_addr . ipv4_addr : ipv4_addr . inet_service; }\n");
 }
@@ -49,6 +53,24 @@ static void put_resolver(const struct writer *w)
 	buf_puts(w->text, "}\n");
 }
 
+static void put_proxy(const struct writer *w)
+{
+	static const int ports[] = { 80, 443 };
+
+	begin_chain(w, "to_proxy", "nat", "prerouting", -99);
+	for (size_t i = 0; i < ARRAY_SIZE(ports); i++)
+		buf_printf(w->text, " iifname \"%s\" tcp dport %d dnat ip to ip saddr . ip daddr map @proxy\n",
+		           w->in->tunnel, ports[i]);
+	buf_puts(w->text, "}\n");
+}
+
+static void put_proxy_forward(const struct writer *w)
+{
+	buf_printf(w->text, " iifname \"%s\" oifname \"" PROXY_LINK "\" ip saddr @peers ct status dnat accept\n",
+	           w->in->tunnel);
+	buf_puts(w->text, " iifname \"" PROXY_LINK "\" ip daddr @peers ct status dnat accept\n");
+}
+
 static void put_input(const struct writer *w)
 {
 	begin_chain(w, "input", "filter", "input", 0);
@@ -66,6 +88,8 @@ static void put_forward(const struct writer *w)
 	const char *ip = w->ip;
 
 	begin_chain(w, "forward", "filter", "forward", 0);
+	if (!w->ipv6)
+		put_proxy_forward(w);
 	buf_printf(w->text, " iifname \"%s\" %s saddr @peers %s daddr != @barred oifname . %s saddr @links accept\n",
 	           w->in->tunnel, ip, ip, ip);
 	buf_printf(w->text, " iifname . %s daddr != @links drop\n", ip);
@@ -115,6 +139,8 @@ static void add_address(const struct writer *w, const struct rules_address *a)
 	add_element(w, "barred", "%s", ip_addr_format(&all, broadcast));
 	add_element(w, "dns_udp", "%s . %s : %s . %u", addr, gateway, w->in->resolver, a->dns_udp_port);
 	add_element(w, "dns_tcp", "%s . %s : %s . %u", addr, gateway, w->in->resolver, a->dns_tcp_port);
+	if (a->has_hosts)
+		add_element(w, "proxy", "%s . %s : " DP_PEERS_PROXY, addr, gateway);
 }
 
 void rules_write(const struct rules_in *in, bool ipv6, struct buf *out)
@@ -125,8 +151,10 @@ void rules_write(const struct rules_in *in, bool ipv6, struct buf *out)
 	buf_printf(out, "table %s %s {\n", w.ip, in->table);
 	put_sets(&w);
 	put_untracked(&w);
-	if (!ipv6)
+	if (!ipv6) {
 		put_resolver(&w);
+		put_proxy(&w);
+	}
 	put_input(&w);
 	put_forward(&w);
 	buf_puts(out, "}\n");

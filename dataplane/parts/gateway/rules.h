@@ -6,6 +6,7 @@
  *        2. A peer reaches no peer, and no node. Port 53 of a network's gateway leads to the peer's own resolver.
  *        3. A peer gets only packets of the network on which it has that address.
  *        4. Only a server gets packets that are no answers.
+ *        5. For a peer with host names, ports 80 and 443 of a network's gateway lead to the proxy (proxy_link.h).
  * Pure.
  */
 #pragma once
@@ -20,6 +21,7 @@ struct rules_address {
 	const char *device; /* on its network */
 	bool names_only;    /* The network has no IPv4, so this address serves only to ask the resolver. */
 	bool server;
+	bool has_hosts;  /* Some host name is open to the peer. */
 	int64_t left_ms; /* until the peer expires; 0: it never does */
 	uint16_t dns_udp_port, dns_tcp_port;
 };

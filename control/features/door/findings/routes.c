@@ -3,6 +3,7 @@
 #include "base/spec/routes/options.h"
 #include "control/features/door/auth.h"
 #include "control/features/door/findings/findings.h"
+#include "control/features/door/peers.h"
 #include "control/features/door/route_list.h"
 #include "control/features/door/routes/port.h"
 #include "control/features/door/setup.h"
@@ -164,6 +165,15 @@ static void assess_clients(struct inquiry *q)
 	sch_free(&door_route_schema, r);
 }
 
+static void assess_peers(struct inquiry *q)
+{
+	CLEAN_STRS struct str_list problems = { 0 };
+
+	peers_list_problems(q->s, &q->service->spec, &problems);
+	for (size_t i = 0; i < problems.n; i++)
+		why_add(q, FINDING_WARNING, FOUND_ROUTE, "%s", problems.v[i]);
+}
+
 static void assess_proxies(struct inquiry *q, const struct route_list *l)
 {
 	size_t ready = 0;
@@ -194,6 +204,7 @@ static void assess_names(struct inquiry *q)
 	assess_targets(q);
 	assess_split_ports(q, &l);
 	assess_clients(q);
+	assess_peers(q);
 	assess_proxies(q, &l);
 	why_assess_certificates(q);
 	sch_clear(&route_list_schema, &l);

@@ -63,11 +63,14 @@ static void put_acl(struct buf *out, const char *name, const struct ban_list *ra
 void door_clients_connection(const struct door_want *w, struct buf *out)
 {
 	buf_puts(out, "\ttcp-request connection reject if " BANNED "\n");
+	if (w->peers) /* HAProxy sees the address from before the machine's own NAT. */
+		buf_puts(out,
+		         "\ttcp-request connection reject if " DOOR_BY_VPN " !{ so_name " DOOR_VPN_LISTENER " }\n");
 	if (!w->proxy_protocol.len)
 		return;
 
 	put_acl(out, "balancer", &w->proxy_protocol);
-	buf_puts(out, "\ttcp-request connection expect-proxy layer4 if balancer " FROM_ELSEWHERE "\n"
+	buf_puts(out, "\ttcp-request connection expect-proxy layer4 if balancer !" DOOR_BY_VPN " " FROM_ELSEWHERE "\n"
 	              "\ttcp-request session set-src src," BARE_ADDRESS " if { fc_rcvd_proxy }\n"
 	              "\ttcp-request session set-dst dst," BARE_ADDRESS " if { fc_rcvd_proxy }\n"
 	              "\ttcp-request session set-dst fc_dst if { fc_rcvd_proxy }\n"
@@ -81,7 +84,7 @@ void door_clients_connection(const struct door_want *w, struct buf *out)
 static void put_hops(const struct door_want *w, struct buf *out)
 {
 	put_acl(out, "trusted", &w->trusted);
-	buf_puts(out, "\thttp-request set-var(txn.hop0) src if trusted\n"
+	buf_puts(out, "\thttp-request set-var(txn.hop0) src if trusted !" DOOR_BY_VPN "\n"
 	              "\thttp-request replace-header X-Forwarded-For '^.*\"(.*)' '-\\1' if " RELAYED "\n");
 
 	for (int hop = 1; hop <= HOPS_MAX; hop++)

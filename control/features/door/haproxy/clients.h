@@ -6,6 +6,11 @@
 #pragma once
 
 #include "control/features/door/haproxy/want.h"
+#include "dataplane/state/gateway.h"
+
+/* This condition holds for the connections of the VPN's peers. The door's own unix sockets pass the address on. */
+#define DOOR_BY_VPN "{ dst " DP_PEERS_PROXY " }"
+#define DOOR_VPN_LISTENER "vpn"
 
 /* Fills trusted, proxy_protocol and access_log, which must be empty. setup may be NULL. */
 void door_clients_plan(struct door_want *w, const struct md_door_setup *setup);

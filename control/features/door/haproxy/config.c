@@ -308,6 +308,8 @@ static void put_address_limits(struct buf *out, const char *kind, const char *ab
 	rule(out, kind, "set-var(txn.service) var(txn.match),field(3,|)");
 	rule(out, kind, "set-var-fmt(txn.node) /%[dst,hex,length]/%[dst,hex]");
 	rule(out, kind, "set-var-fmt(txn.client) /%[src,hex,length]/%[src,hex]");
+	/* A peer's private address counts for no range. As 0.0.0.0 it passes only where everybody does. */
+	rule(out, kind, "set-var(txn.client) str(/8/00000000) if " DOOR_BY_VPN);
 
 	buf_printf(out, "\t%s %s if { str(=address/),concat(,txn.service),concat(,txn.node)," LOOKUP " -m str no }\n",
 	           kind, absent);
@@ -358,12 +360,19 @@ static void put_passthrough_rules(struct buf *out)
 	put_admission(out, kind, "accept", "reject");
 }
 
+static void put_vpn_bind(struct buf *out, const struct door_want *w, int port, const char *words)
+{
+	if (w->peers)
+		buf_printf(out, "\tbind " DP_PEERS_PROXY ":%d name " DOOR_VPN_LISTENER " %s\n", port, words);
+}
+
 /* While a name is passed through, port 443 first reads the name that the client asks for. */
 static void put_sni_frontend(struct buf *out, const struct door_want *w)
 {
 	static const char kind[] = "tcp-request content";
 
 	buf_printf(out, "\nfrontend sni from clients\n\tmode tcp\n\tbind fd@%d,fd@%d\n", DOOR_FD_HTTPS, DOOR_FD_HTTPS6);
+	put_vpn_bind(out, w, DOOR_HTTPS_PORT, "");
 	put_log(out, w, DOOR_LINE_PASSED("%[var(txn.name,-)]", "%b"));
 	door_clients_connection(w, out);
 
@@ -395,10 +404,12 @@ static void put_binds(struct buf *out, const struct door_want *w, enum door_fron
 		if (!w->portless)
 			buf_printf(out, "\tbind fd@%d,fd@%d\n", DOOR_FD_HTTP, DOOR_FD_HTTP6);
 		buf_printf(out, "\tbind fd@%d accept-proxy name next\n", DOOR_FD_NEXT);
+		put_vpn_bind(out, w, DOOR_HTTP_PORT, "");
 	} else if (w->passthrough) {
 		buf_printf(out, "\tbind fd@%d accept-proxy %s\n", DOOR_FD_TLS, ssl);
 	} else {
 		buf_printf(out, "\tbind fd@%d,fd@%d %s\n", DOOR_FD_HTTPS, DOOR_FD_HTTPS6, ssl);
+		put_vpn_bind(out, w, DOOR_HTTPS_PORT, ssl);
 	}
 }
 

@@ -8,6 +8,7 @@
 #include "base/os/clock.h"
 #include "base/spec/routes/htpasswd.h"
 #include "base/spec/routes/options.h"
+#include "control/features/door/haproxy/clients.h"
 #include "control/features/door/haproxy/detours.h"
 #include "control/features/door/haproxy/handshakes.h"
 #include "control/features/door/haproxy/layout.h"
@@ -72,11 +73,36 @@ static void put_action(struct buf *out, const char *name, const char *word, cons
 	buf_puts(out, "\n.endif\n" REQUEST "return status 500 unless { var(txn.passed) -m found }\n");
 }
 
+/* The addresses are in the map, so a new or removed peer needs no reload. */
+static void put_peers(const struct door_options_ctx *o, struct buf *out)
+{
+	const char *sources = option(o, DOOR_SOURCES);
+	char mark[DOOR_MARK_MAX];
+	door_mark(sources, strlen(sources), mark);
+	CLEAN_FREE char *table = xasprintf("=peer/%s/%s/", o->service->service.s, mark);
+
+	for (size_t i = 0; i < o->route->peers.n; i++) {
+		char text[IP_ADDR_TEXT_MAX];
+		struct ip_addr ip;
+		if (!o->route->peers.v[i] || ip_addr_parse(o->route->peers.v[i], &ip, NULL))
+			continue;
+
+		CLEAN_FREE char *key = xasprintf("%s%s/", table, ip_addr_format(&ip, text));
+		free(map_put(o->entries, key, xstrdup("yes")));
+	}
+	buf_printf(out, "\tacl peer str(%s),concat(,sess.address,/),map_str(" DOOR_ROUTES_FILE ") -m found\n", table);
+}
+
+/* A peer's private address counts for no range but that of everybody, and no other client counts as a peer. */
 static void put_sources(const struct door_options_ctx *o, struct buf *out)
 {
+	static const struct ip_addr any_ipv4 = { .b = { [10] = 0xff, 0xff } };
 	CLEAN_STRS struct str_list ranges = { 0 };
-	door_option_list(option(o, "sources"), &ranges);
+	door_option_list(option(o, DOOR_SOURCES), &ranges);
+	if (!ranges.n)
+		return;
 
+	buf_puts(out, "\tacl source always_false\n\tacl peer always_false\n");
 	for (size_t i = 0; i < ranges.n; i++) {
 		char text[IP_ADDR_TEXT_MAX];
 		struct ip_addr ip;
@@ -89,10 +115,14 @@ static void put_sources(const struct door_options_ctx *o, struct buf *out)
 		/* HAProxy would let a range of IPv4 match the addresses of 6to4, too. */
 		const char *mapped = ip_addr_is_v4(&ip) ? "::ffff:" : "";
 		buf_printf(out, "\tacl source src %s%s/%u\n", mapped, ip_addr_format(&ip, text), bits);
+		if (bits <= DOOR_V4_MAPPED_BITS && ip_addr_same_prefix(&ip, &any_ipv4, bits))
+			buf_puts(out, "\tacl peer always_true\n");
 	}
 
-	if (ranges.n)
-		buf_puts(out, ANSWER(403, "This service does not accept your address.") " unless source\n");
+	if (door_options_name_peers(&o->route->options))
+		put_peers(o, out);
+	buf_puts(out, ANSWER(403, "This service does not accept your address."));
+	buf_puts(out, " unless source !" DOOR_BY_VPN " || " DOOR_BY_VPN " peer\n");
 }
 
 /* Adds the route's stick table, and the rule that finds the client's entry in it. */

@@ -13,6 +13,7 @@
 #include "control/features/door/haproxy/internal.h"
 #include "control/features/door/haproxy/options.h"
 #include "control/features/door/routes/rank.h"
+#include "dataplane/state/gateway.h"
 
 #define KEY_MAX 640
 #define RULES_MAX 1000 /* The number of a rule has three digits. */
@@ -192,7 +193,8 @@ static bool put_limits(struct build *b)
 	bool restricted = r->addresses.n || r->sources.n;
 
 	if (r->addresses.n)
-		put_allowed(b, "address", b->id, &r->addresses, NULL);
+		put_allowed(b, "address", b->id, &r->addresses,
+		            door_options_name_peers(&r->options) ? DP_PEERS_PROXY : NULL);
 	if (r->sources.n)
 		put_allowed(b, "source", b->id, &r->sources, "127.0.0.1");
 
@@ -726,6 +728,8 @@ static void scan_route(struct build *b, const struct door_route *r)
 		b->w->passthrough = true;
 	if (r->options.n)
 		b->w->options = true;
+	if (door_options_name_peers(&r->options))
+		b->w->peers = true;
 
 	bool needs_choices = door_choices_needed(r);
 	if (!needs_choices && r->paths.n == 1 && streq(r->paths.v[0], "/"))

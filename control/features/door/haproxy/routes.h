@@ -22,6 +22,7 @@
  *   =header/SERVICE/NAME/VALUE/  the same; also =cookie
  *   =choice/...                  control/features/door/haproxy/choices.h and detours.h
  *   =user/USERS/NAME/            known|HASH|USERLIST, for basic authentication; USERS is a mark
+ *   =peer/SERVICE/SOURCES/IP/    "yes", if the option sources with that mark admits this peer; looked up exactly
  *   =internal/IP/PORT/           FLAGS|-|SERVICE|BACKEND, for a virtual IP as text; looked up exactly
  *   =caller/NUMBER/              "@NAME" of the service of this node's task whose address ends so, or "@-"
  *   HOST=held                    replaces the value of each of its routes, in a process that lacks a new protection

@@ -47,6 +47,7 @@ static void clear_routes(struct door_want *w)
 	free(TAKE(w->problem));
 
 	w->header_room = 0;
+	w->peers = false;
 	w->passthrough = false;
 	w->options = false;
 	w->asks_clients = false;

@@ -84,6 +84,7 @@ struct door_want {
 	struct str_list headers, cookies; /* The rules of splits read these names, which are sorted. */
 	struct map clients;               /* This has the keys "=client/..." of routes, with NULL for "no". */
 	bool webhooks;                    /* Some stack takes webhooks of pushes. */
+	bool peers;                       /* Some route is open to peers of the VPN. */
 	bool passthrough;                 /* Some name's TLS is passed through. */
 	struct door_text bans;            /* The lines are "RANGE 1", sorted by strcmp. */
 	struct map certs;                 /* This maps a file to its struct door_pem. */

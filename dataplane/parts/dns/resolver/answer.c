@@ -4,6 +4,20 @@
 
 #define TASK_FORWARDS_MAX 1024 /* of one task, so that one cannot starve the others */
 
+static bool find_host(const struct task *t, const char *name, struct dns_found *found)
+{
+	const struct ip_addr *ip = map_get(&t->hosts, name);
+	const char *parent = strchr(name, '.');
+	if (!ip && parent) {
+		CLEAN_FREE char *wildcard = xasprintf("*%s", parent);
+		ip = map_get(&t->hosts, wildcard);
+	}
+
+	if (ip)
+		*found = (struct dns_found){ .ips = ip, .n = 1, .is_domain = true };
+	return ip != NULL;
+}
+
 size_t dns_pass_on(const uint8_t *question, const struct dns_query *q, uint8_t *msg, size_t n, size_t limit)
 {
 	if (q->exists && (msg[3] & 15) == DNS_NXDOMAIN)
@@ -67,6 +81,8 @@ static enum dns_outcome look_up(const struct resolver *s, const struct task *t, 
 		return DNS_UNKNOWN;
 	if (q->type == DNS_PTR && dns_reverse_parse(q->name, &ip))
 		return dns_lookup_ptr(t->zones, t->n_zones, &ip, found);
+	if (t->hosts.count && find_host(t, q->name, found))
+		return DNS_FOUND;
 
 	const char *linked = t->links.count ? map_get(&t->links, q->name) : NULL;
 	enum dns_outcome o = dns_lookup_from(t->zones, t->n_zones, &t->service, linked ? linked : q->name, found);

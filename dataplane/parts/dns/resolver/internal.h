@@ -34,6 +34,7 @@ struct task {
 	struct dns_servers own;
 	service_id service; /* the names of its stack go first */
 	struct map links;   /* alias -> name, for this task alone */
+	struct map hosts;   /* host name or wildcard -> struct ip_addr, for this task alone */
 	network_id *networks;
 	size_t n_networks;
 	struct dns_zone **zones; /* of those networks that have one */

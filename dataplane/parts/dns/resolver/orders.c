@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 
 #include "dataplane/parts/dns/resolver/internal.h"
+#include "dataplane/state/links.h"
 
 #define ORDERS_AT_ONCE 16
 
@@ -62,6 +63,7 @@ void dns_task_bury(struct resolver *s, struct task *t)
 void dns_task_free(struct task *t)
 {
 	map_free_values(&t->links);
+	map_free_values(&t->hosts);
 	free(t->networks);
 	free(t->zones);
 	free(t);
@@ -79,12 +81,17 @@ static void replace_fd(struct resolver *s, struct src *src, int fd)
 static void set_links(struct task *t, int fd, size_t size)
 {
 	map_free_values(&t->links);
+	map_free_values(&t->hosts);
 	if (!size)
 		return;
 	char *text = map_file(fd, size);
 	for (const char *alias = text, *name; alias < text + size; alias = name + strlen(name) + 1) {
 		name = alias + strlen(alias) + 1;
-		free(map_put(&t->links, alias, xstrdup(name)));
+		struct ip_addr ip;
+		if (!starts_with(name, DNS_LINK_ADDRESS))
+			free(map_put(&t->links, alias, xstrdup(name)));
+		else if (!ip_addr_parse(name + strlen(DNS_LINK_ADDRESS), &ip, NULL))
+			free(map_put(&t->hosts, alias, xmemdup(&ip, sizeof(ip))));
 	}
 	munmap(text, size);
 }
