@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <glob.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -17,6 +18,7 @@
 #include <unistd.h>
 
 #include "base/os/fs.h"
+#include "base/os/pid_notes.h"
 #include "base/core/map.h"
 #include "base/core/mem.h"
 #include "cli/core/poller.h"
@@ -183,6 +185,33 @@ static void other_pids(const char *name, const struct str_list *netns, struct pi
 	free(spaces);
 }
 
+static void noted_pids(const char *notes, struct pids *out)
+{
+	CLEAN_VEC struct noted_pids noted = { 0 };
+
+	pid_notes_find(notes, &noted);
+	VEC_EACH(&noted, const struct noted_pid, p) {
+		bool has_ended = poll(&(struct pollfd){ p->pidfd, POLLIN }, 1, 0) == 1;
+		if (!has_ended)
+			vec_push(out, p->pid);
+		close(p->pidfd);
+	}
+}
+
+/* mesh-vpn and its wireguard-go have a network namespace without a name, so only the daemon's notes lead to them. */
+static void gateway_pids(const char *name, struct pids *out)
+{
+	const char *nodes = strchr(name, '/') ? "" : "/n*";
+	CLEAN_FREE char *pattern = xasprintf(LAB_RUN "/%s%s/{vpn,wireguard/*vpn}", name, nodes);
+	glob_t found;
+
+	if (glob(pattern, GLOB_BRACE, NULL, &found))
+		return;
+	for (size_t i = 0; i < found.gl_pathc; i++)
+		noted_pids(found.gl_pathv[i], out);
+	globfree(&found);
+}
+
 static bool still_ours(pid_t pid, const struct pids *before)
 {
 	for (size_t i = 0; i < before->len; i++)
@@ -195,6 +224,7 @@ static void collect(const char *name, const struct str_list *groups, const struc
 {
 	cgroup_pids(groups, out);
 	other_pids(name, netns, out);
+	gateway_pids(name, out);
 }
 
 static void kill_groups(const struct str_list *groups)

@@ -15,6 +15,7 @@ from typing import Any
 from console import type_in
 from machines import Cluster, Machine, Network
 from meshlab import BUILD, MESHCTL, MESHD, wait_for
+from vpn import gateway_processes
 
 SYSTEMCTL = '#!/bin/sh\ncase $1 in is-enabled) cat "$0.enabled" ;; reboot) kill -PWR $PPID ;; esac\n'
 OFF_S = 3
@@ -140,11 +141,11 @@ class Managers:
         self.wait_well()
 
     def power_off(self, m: Machine) -> None:
-        """Ends the daemon and the containers at once. The page cache survives, so this shows nothing about fsync."""
+        """Ends the daemon, the containers and the VPN's gateway at once. The page cache survives, so this shows nothing about fsync."""
         listed = m.meshctl("ps", "-q").stdout.split()
         pids = [int(one["State"]["Pid"]) for one in json.loads(m.meshctl("inspect", *listed).stdout)]
 
         self.unplug(m)
         m.stop(signal.SIGKILL)
-        for pid in filter(None, pids):
+        for pid in *filter(None, pids), *gateway_processes(m):
             os.kill(pid, signal.SIGKILL)

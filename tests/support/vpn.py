@@ -65,6 +65,15 @@ def add_peer(manager: Node, place: Place, *flags: str) -> Peer:
     return Peer(place, manager.meshctl("vpn", "add", place.name, *flags).stdout).up()
 
 
+def noted_gateway_processes(run_folder: Path) -> list[int]:
+    return [int(note.name) for folder in ("vpn", "wireguard/*vpn") for note in run_folder.glob(f"{folder}/*")]
+
+
+def gateway_processes(node: Machine) -> list[int]:
+    """Returns mesh-vpn and its wireguard-go, which are not in the node's network namespace."""
+    return noted_gateway_processes(node.folder / "run")
+
+
 def behind_nat(network: Network, router: Machine, *names: str) -> list[Machine]:
     """Adds a home router at 198.51.100.9 to the router of Network.lan, and machines behind it."""
     home, switch = network.router("home"), network.switch("room")

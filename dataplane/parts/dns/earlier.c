@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 
 #include "base/core/mem.h"
-#include "dataplane/node/pid_notes.h"
+#include "base/os/pid_notes.h"
 #include "dataplane/parts/dns/messages.h"
 
 /* The process may have put any file in that place. */

@@ -18,7 +18,7 @@
 #include "base/os/confined.h"
 #include "base/os/fs.h"
 #include "base/os/io.h"
-#include "dataplane/node/pid_notes.h"
+#include "base/os/pid_notes.h"
 #include "dataplane/parts/dns/resolver/main.h"
 #include "dataplane/parts/dns/server_int.h"
 #include "dataplane/parts/dns/sockets.h"

@@ -11,8 +11,8 @@
 #include <sys/wait.h>
 
 #include "base/os/confined.h"
+#include "base/os/pid_notes.h"
 #include "dataplane/netlink/netns.h"
-#include "dataplane/node/pid_notes.h"
 #include "dataplane/parts/gateway/launch.h"
 
 constexpr int EXIT_MS = 2000;

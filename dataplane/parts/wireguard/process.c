@@ -16,8 +16,8 @@
 #include "base/os/confine.h"
 #include "base/os/fs.h"
 #include "base/os/io.h"
+#include "base/os/pid_notes.h"
 #include "dataplane/netlink/netns.h"
-#include "dataplane/node/pid_notes.h"
 #include "dataplane/parts/wireguard/launch.h"
 
 #define ANSWER_MS 5000

@@ -15,7 +15,7 @@ import pytest
 
 from machines import DRIVERS, ECHO_PORT, Cluster, Machine, Network, Place, Task
 from meshlab import IMAGE, MESHCTL, SLOW, run, wait_for
-from vpn import Peer, add_peer, behind_nat, values
+from vpn import Peer, add_peer, behind_nat, gateway_processes, values
 
 N1, N2 = "192.0.2.11", "192.0.2.12"
 
@@ -198,10 +198,6 @@ def test_the_file_outlasts_its_network(site: Site, tmp_path: Path) -> None:
         n1.meshctl("vpn", "rm", "reader")
         peer.down()
         peer.up(honest)
-
-
-def gateway_processes(node: Machine) -> list[int]:
-    return [int(note.name) for folder in ("vpn", "wireguard/*vpn") for note in (node.folder / "run").glob(f"{folder}/*")]
 
 
 def test_connections_outlast_the_daemon(site: Site) -> None:

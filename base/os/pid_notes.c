@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "dataplane/node/pid_notes.h"
+#include "base/os/pid_notes.h"
 
 #include <sys/pidfd.h>
 
