@@ -65,6 +65,8 @@ def run_plan(a: argparse.Namespace, plan: Plan, evidence: Path) -> Outcome:
     verdict = "passed" if outcome.ended else "stopped at a known fault"
     say(f"{outcome.seconds:5.0f} s  {'FAILED' if outcome.faults else verdict}: {sum(map(len, outcome.groups))} of {len(plan.steps)} steps, "
         f"{outcome.requests} requests, {outcome.rows} rows")
+    if outcome.peer_requests:
+        say(f"the peer has had {outcome.peer_requests} answers, and its longest silence was {outcome.peer_silence:.1f} s")
     if plan.links:
         say(f"the taps have seen {outcome.hidden} frames without the marker under encryption, and {outcome.readable} with it at other times")
     return outcome

@@ -35,6 +35,11 @@ def open_files(pid: int) -> Holdings:
     return kinds
 
 
+def gateway_processes(node: Computer) -> list[str]:
+    """Returns the command lines of mesh-vpn and its wireguard-go."""
+    return node.shell("pgrep -af '^mesh-vpn|^wireguard-go .*vpn$'").stdout.splitlines()
+
+
 def holdings(node: Computer) -> Holdings:
     """Returns how many the node has of each thing. It remembers a bounded number of addresses that tasks have left, which are not counted."""
     ruleset = listed(node, "nft -j list ruleset")["nftables"]
@@ -51,6 +56,7 @@ def holdings(node: Computer) -> Holdings:
                    "mounts": node.shell("cat /proc/mounts").stdout.count(f" {node.folder}/")})
     # The first peer starts wireguard-go, where the kernel lacks WireGuard, and the device keeps it.
     counts["processes of wireguard-go beside the first"] = len(node.shell("pgrep -x wireguard-go").stdout.split()[1:])
+    counts["processes of the VPN's gateway"] = len(gateway_processes(node))
     counts.update(open_files(node.daemon_pid()))
     # The entries of a set with timeouts may stay for hours. The set "standing" has one for each chain.
     counts.update({f"entries of the set {o[kind]['name']}": len(o[kind].get("elem", [])) for o in ruleset for kind in ("set", "map")

@@ -11,7 +11,8 @@ SETTINGS = ["IPv6", "short DNS timeouts"]
 # With the first, machine 3 is in another public subnet. The second adds a worker behind a home router. The nft driver can have neither.
 PUBLIC_LINK, NAT = "public link", "NAT"
 LINKS = {PUBLIC_LINK: 0.25, NAT: 0.2}  # the share of the seeds that draw each
-CLUSTER_FEATURES = [*SETTINGS, *LINKS]
+PEER, PEER_SHARE = "a peer", 0.4  # of the VPN
+CLUSTER_FEATURES = [*SETTINGS, *LINKS, PEER]
 ENCRYPT, ENCRYPT_MODES = "set encryption", ["auto", "always", "never"]
 STORES = (*SINGLE_STORES, "members")
 # The last release loses the rows of these, so no step comes between the upgrades of the nodes.
@@ -255,7 +256,7 @@ def add_link_steps(rnd: random.Random, steps: Iterable[Step], links: list[str], 
 
 
 def draw(seed: int, minutes: float) -> Plan:
-    """A longer plan of a seed begins with the shorter one. The links and their steps have a generator of their own, so they shift no other draw."""
+    """A longer plan of a seed begins with the shorter one. The links with their steps, and the peer, have generators of their own and shift no other draw."""
     rnd, of_links = random.Random(seed), random.Random(f"links {seed}")
     kinds = [kind for kind in KINDS if kind != ENCRYPT and (kind == "deploy" or rnd.random() < (0.25 if kind == "upgrade" else 0.5))]
     possible = [f for f in FEATURES if f != NEEDS_THIS_RELEASE or "upgrade" not in kinds]
@@ -266,6 +267,7 @@ def draw(seed: int, minutes: float) -> Plan:
     links = [link for link, share in LINKS.items() if of_links.random() < share]
     if links:
         drivers = ("ebpf",) * MANAGERS
+    peer = [PEER] if random.Random(f"vpn {seed}").random() < PEER_SHARE else []
 
     steps, left = [], 60 * minutes - START_AND_END_S
     for step in add_link_steps(of_links, draw_steps(rnd, stacks, kinds), links, "upgrade" in kinds):
@@ -273,4 +275,4 @@ def draw(seed: int, minutes: float) -> Plan:
             break
         steps.append(step)
         left -= KINDS[step.kind].seconds
-    return Plan(seed, (*cluster, *links), drivers, tuple(stacks), tuple(steps))
+    return Plan(seed, (*cluster, *links, *peer), drivers, tuple(stacks), tuple(steps))

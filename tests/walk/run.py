@@ -12,7 +12,7 @@ from machines import Network
 from meshlab import BUILD, wait_for
 from released import built
 
-from . import leftovers, notices, sessions, stranger, traffic, workers
+from . import leftovers, notices, peering, sessions, stranger, traffic, workers
 from .computer import Computer
 from .plan import KINDS, Plan, Step
 from .settle import is_broken, settle
@@ -38,6 +38,8 @@ class Outcome:
     requests: int = 0
     rows: int = 0
     pauses: int = 0  # after which a session has gone on
+    peer_requests: int = 0  # that were answered
+    peer_silence: float = 0  # the longest, in seconds, while its network has existed
     hidden: int = 0  # frames, as in Secrecy
     readable: int = 0
     seconds: float = 0
@@ -109,6 +111,7 @@ class Walk:
             w.harm_stack(stack)
             w.projects[stack.name].deployed = False
             w.expect_success(w.user.type("stack", "rm", stack.name), stack.name)
+        peering.disable(w)
 
         def all_gone() -> bool:
             left = [f"{node} has {what}" for node in w.site.nodes if node in self.empty for what in leftovers.grown(self.empty[node], leftovers.holdings(node))]
@@ -136,6 +139,7 @@ class Walk:
         w.violations += traffic.violations(requests, w.harmed | absent)
         w.violations += sessions.violations(list(w.sessions.breaks), list(w.clients.requests), w.troubles)
         w.violations += w.secrecy.violations()
+        w.violations += peering.violations(w)
         self.judge_workers()
         notices.check_alarms(w, self.judged_until)
         self.judged_requests, self.judged_until = self.judged_requests + len(requests), now
@@ -148,8 +152,8 @@ class Walk:
                 self.outcome.faults.append(violation)
         w.violations = []
 
-    def stage(self, title: str, group: list[Step], action: Callable[[], None]) -> bool:
-        """Returns whether the walk can go on."""
+    def stage(self, title: str, group: list[Step], action: Callable[[], None], settles: bool = True) -> bool:
+        """Returns whether the walk can go on. settles is false for an action that leaves no whole cluster."""
         w, began, stuck = self.w, self.w.site.now(), False
         self.say(f"{began:5.0f} s  {title}")
         w.user.note(title)
@@ -159,9 +163,11 @@ class Walk:
             action()
             troubled = {f"{p.stack.name}_{name}" for p in w.projects.values() for name in p.edits.broken}
             troubled |= {f"{step.stack}_{step.service}" for step in group if step.kind == "order"}
-            settle(w)
-            assert not is_broken(w)
-            self.check_rows()
+            if settles:
+                settle(w)
+                assert not is_broken(w)
+                self.check_rows()
+                peering.wait_answered(w)
         except Stuck as e:
             w.violations.append(e.violation)
             stuck = True
@@ -176,18 +182,26 @@ class Walk:
         self.judge()
         return not stuck and not self.outcome.faults
 
+    def add_peer(self) -> bool:
+        """Returns whether the walk can go on."""
+        return not peering.is_due(self.w) or self.stage("add a peer", [], lambda: peering.add(self.w))
+
     def all_stages(self) -> None:
         self.form_cluster()
         if not self.stage("first deploy", [], self.deploy_all):
             return
         for group in self.w.plan.groups():
+            if not self.add_peer():
+                return
             self.outcome.begun += len(group)
             if not self.stage(", beside ".join(map(str, group)), group, lambda: self.take(group)):
                 return
         if len(self.w.deployed()) < len(self.w.projects) and not self.stage("last deploy", [], self.deploy_all):
             return
-        if self.stage("a stranger's stack", [], lambda: stranger.visit(self.w)):
+        if self.add_peer() and self.stage("a stranger's stack", [], lambda: stranger.visit(self.w)):
             self.outcome.ended = self.stage("remove all stacks", [], self.check_leftovers)
+        if self.outcome.ended and self.w.laptop:
+            self.outcome.ended = self.stage("the gateway's node leaves", [], lambda: peering.leave(self.w), settles=False)
 
     def keep_evidence(self, folder: Path) -> None:
         w = self.w
@@ -199,7 +213,7 @@ class Walk:
                                              f".{(time.time() - w.site.now()) % 1 * 1000:03.0f} UTC.\n"
                                              + "".join(f"{typed}\n{typed.output}" for typed in w.user.transcript))
         (folder / "failed-requests.txt").write_text("".join(f"{r.began:.2f} {r.ended:.2f} {r.stack.name} ({r.call.name}) {r.way} {r.status} {r.text!r}\n"
-                                                            for r in w.clients.requests if not r.answered))
+                                                            for r in w.clients.requests + (w.laptop.requests if w.laptop else []) if not r.answered))
         for node in w.site.network.logged():
             shutil.copy(node.logfile, folder / f"{node.name}.log")
         for project in w.projects.values():
@@ -220,6 +234,8 @@ def walk(plan: Plan, known: list[KnownFault], evidence: Path, say: Callable[[str
         finally:
             one.w.clients.end()
             one.w.sessions.ended.set()
+            if one.w.laptop:
+                one.w.laptop.end()
             site.webhook.__exit__()
 
     outcome = one.outcome
@@ -227,6 +243,8 @@ def walk(plan: Plan, known: list[KnownFault], evidence: Path, say: Callable[[str
     outcome.commands = list(map(str, one.w.user.transcript))
     outcome.requests, outcome.rows = len(one.w.clients.requests), sum(len(rows.acknowledged_at) for rows in one.w.clients.rows.values())
     outcome.pauses = one.w.sessions.resumed
+    if laptop := one.w.laptop:
+        outcome.peer_requests, outcome.peer_silence = sum(r.answered for r in laptop.requests), laptop.longest_silence
     outcome.hidden, outcome.readable = one.w.secrecy.hidden, one.w.secrecy.readable
     outcome.seconds = site.now()
     return outcome

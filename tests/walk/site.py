@@ -3,10 +3,11 @@
 
     n1, n2, n3 ── switch ── router ── outside: the clients, two name servers, two web servers, the webhook
     desk ───────────┘        │ │      desk is where the user types
-                             │ └───── switch ── n3, if the plan has a public link
-                             └─────── home router ── the worker n4, if it has NAT
+                             │ ├───── switch ── n3, if the plan has a public link
+                             │ └───── home router ── the worker n4, if it has NAT
+                             └─────── the router of a cafe ── laptop, if it has a peer
 
-The router has a tap on each of the last two links.
+The router has a tap on the public link, and on that of the home router.
 """
 import time
 from collections.abc import Callable, Iterable, Sequence
@@ -14,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import nshttp
-from machines import Network
+from machines import Machine, Network
 from meshlab import BUILD
 from name_server import NameServer
 from restic_server import Restic
@@ -75,6 +76,15 @@ class Site:
         router.set_up("br0", "192.168.1.1/24")
         self.taps["link of the home router"] = Tap(self.router, "to-home", MARKER.encode(), is_between_nodes)
         return Subnet(router, "192.168.1.")
+
+    def add_laptop(self) -> Machine:
+        cafe, laptop = self.network.router("cafe"), self.network.machine("laptop")
+        self.network.cable(self.router, "to-cafe", "198.19.0.1/24", cafe, "out", "198.19.0.2/24")
+        cafe.gateway("198.19.0.1")
+        cafe.masquerade("out", random_ports=True)
+        self.network.cable(cafe, "lan", "192.168.2.1/24", laptop, "eth0", "192.168.2.20/24")
+        laptop.gateway("192.168.2.1")
+        return laptop
 
     @property
     def managers(self) -> list[Computer]:

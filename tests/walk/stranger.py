@@ -53,6 +53,8 @@ def visit(w: World) -> None:
     if opened := [door for door in passed if door != own]:
         w.report("traffic", f"a task of another stack reaches {', '.join(opened)}")
 
+    if w.laptop:
+        w.laptop.try_also(addresses(w, f"{NAME}_web"))
     time.sleep(WATCH_S)
     if misled := {r.stack.name for r in w.clients.requests if RELEASE in r.text}:
         w.report("traffic", f"a stranger has answered clients of {', '.join(sorted(misled))}")

@@ -9,9 +9,10 @@ from unittest.mock import Mock
 
 import pytest
 
+from meshlab import SLOW
 from tap import Seen
 
-from . import leftovers, secrecy, sessions, traffic, workers
+from . import leftovers, peer, secrecy, sessions, traffic, workers
 from .pairs import WORDS
 from .plan import Plan, Step, draw
 from .rows import Rows
@@ -125,6 +126,13 @@ def test_the_taps_leave_out_only_the_traffic_with_the_outside(source: str, goal:
 
 def test_tasks_send_the_marker_that_the_taps_look_for() -> None:
     assert f'#define MARKER "{secrecy.MARKER}"' in Path(__file__).with_name("program.c").read_text()
+
+
+@pytest.mark.parametrize("began, ended, losses, allowed", [
+    (10, 12, [], True), (10, 30, [], False), (10, 35, [11], True), (10, 37, [11], False), (10, 30, [2], False), (10, 30, [31], False),
+    (10, 50, [11, 28], True), (10, 60, [40], False), (10, 70, [11, 50], False)])
+def test_only_a_lost_machine_silences_a_peer(began: float, ended: float, losses: list[float], allowed: bool) -> None:
+    assert peer.may_be_silent(began * SLOW, ended * SLOW, [at * SLOW for at in losses]) == allowed
 
 
 def test_leftovers() -> None:

@@ -13,7 +13,7 @@ OLD_LEADER = f"{LAST_RELEASE} leads"  # a circumstance in known.txt
 
 @dataclass(frozen=True)
 class Violation:
-    """property is data, traffic, truth, advice, once, secrecy or leftovers. stack is "" for the whole cluster."""
+    """property is data, traffic, truth, advice, once, secrecy, peer or leftovers. stack is "" for the whole cluster."""
     property: str
     text: str
     stack: str = ""

@@ -11,6 +11,7 @@ from typing import Any
 from .clients import Clients
 from .computer import Computer
 from .pairs import features_of
+from .peer import Laptop
 from .plan import Plan, Step
 from .rows import Saved
 from .secrecy import Secrecy
@@ -56,6 +57,8 @@ class World:
         self.lock = threading.Lock()
         self.backup: Backup | None = None
         self.spare: Computer | None = None  # the machine of the last drill
+        self.laptop: Laptop | None = None  # the peer, once it has been added
+        self.losses: list[float] = []  # when a machine was lost, or began to shut down
 
         self.group: list[Step] = []
         self.old_leads = False  # The last release has led whenever the walk asked during this group.
@@ -77,6 +80,9 @@ class World:
 
     def harm_everything(self) -> None:
         self.harmed.add(EVERYTHING)
+
+    def note_loss(self) -> None:
+        self.losses.append(self.site.now())
 
     def project(self, step: Step, deployed: bool = True) -> Project:
         project = self.projects.get(step.stack)

@@ -57,6 +57,7 @@ def drain(w: World, step: Step) -> None:
 
 def boot_again(w: World, node: Computer, seconds: float = OFF_S) -> None:
     node.going.touch()
+    w.note_loss()
     node.power_off()
     time.sleep(seconds)
     w.user.note(f"power on {node}")
@@ -72,6 +73,7 @@ def reboot(w: World, step: Step) -> None:
             w.harm_everything()
         w.user.note(f"systemctl reboot on {node}")
         node.going.touch()
+        w.note_loss()
         node.end_daemon(signal.SIGPWR)
         boot_again(w, node)
         return
@@ -88,6 +90,7 @@ def reboot(w: World, step: Step) -> None:
         if w.alone:
             w.report("truth", f"{node} of a cluster that was well has not been rebooted: {waits[-600:]}")
     if node.going.exists():
+        w.note_loss()
         wait_for(lambda: not node.runs_daemon(), 100, f"{node} to shut down")
         boot_again(w, node)
 
@@ -133,6 +136,7 @@ def lost(w: World, step: Step) -> Iterator[list[Stack]]:
     before = {stack: in_use(stack) for stack in w.plan.stacks if stack.has("standbys")}
     began = w.site.now()
     w.harm_everything()
+    w.note_loss()
     yield [stack for stack, copy in before.items() if copy == (w.node(step).name, "in use, can fail over") and stack in w.deployed()]
 
     for stack, (node, _) in before.items():
@@ -183,6 +187,7 @@ def power_cut(w: World, step: Step) -> None:
             wait_ready(w, node)
             time.sleep(5)
             node.going.touch()
+            w.note_loss()
             node.power_off()
             shutil.rmtree(volumes, ignore_errors=True)
             disk.rename(volumes)
