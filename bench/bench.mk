@@ -111,6 +111,12 @@ bench-bandwidth: deps ## how close a connection comes to a task's bandwidth limi
 run-bench-bandwidth: all images
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/bandwidth.py
 
+.PHONY: bench-vpn
+bench-vpn: deps ## one stream of a peer of the VPN, beside plain WireGuard to a server on that node (ROUNDS=9 PLANES="ebpf nft")
+	$(THEN) run-bench-vpn
+run-bench-vpn: all images
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/peer_stream.py
+
 .PHONY: bench-balance
 bench-balance: deps vm-deps bench-peers ## pools, and a task that is slow, refuses or hangs, beside HAProxy's leastconn; in the guest beside IPVS
 	$(THEN) run-bench-balance

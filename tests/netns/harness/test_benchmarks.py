@@ -222,6 +222,12 @@ def bandwidth(r: Any, out: str) -> None:
     assert all(min(r["shares"][plane][f"20mbit {direction}"]) > 0 for plane in ("ebpf", "nft") for direction in ("in", "out"))
 
 
+@short("vpn", PLANES="ebpf", ROUNDS=1)
+def vpn(r: Any, out: str) -> None:
+    assert len(r["rows"]) == 4
+    positive((one for row in r["rows"] for one in row["vpn"] + row["plain"]), "mbits", "cpu_ns")
+
+
 @short("balance", PLANES="nft", MEASURE_S=1, SETTLE_S=0)
 def balance(r: Any, out: str) -> None:
     positive(r["rows"].values(), "slow")
