@@ -29,7 +29,7 @@ API = ["http/", "access/", "common/", "swarm/", "mesh/", "engine/", "images/", "
 BELOW_API = ["base/", "control/effects/post.h", "control/rpc/ask.h", "control/model/", "control/manager/", "control/findings/", "control/process/", "control/blocking/", "control/loop/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h"]
 
 # What each feature needs of the others. None includes the daemon, and nothing includes follow, pools or the door.
-FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": [], "balance": [], "bench": [], "capture": [], "vpn": [], "dns": [], "door": ["control/helpers/httpd/messages.h"], "images": [],
+FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": [], "balance": [], "bench": [], "capture": [], "dns": [], "door": ["control/helpers/httpd/messages.h"], "images": [],
                                   "policy": [], "backups": [], "bandwidth": [], "follow": [], "near": [], "ready": [], "stateful": [], "notices": [], "timeout": [], "reboots": [], "releases": [], "splits": [], "usage": [], "vpn": ["control/features/policy/rules.h"], "volumes": ["control/helpers/shared/fence.h"],
                                   "pools": ["control/features/autoscale/autoscaler.h", "control/features/volumes/feature.h", "control/features/volumes/moves/loss.h"]}
 BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
