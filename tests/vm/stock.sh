@@ -164,10 +164,11 @@ ring() { # WORD of tests, or FILE
 	echo "netns ring: $1 passed, $2 failed, $3 skipped  $(($(now) - since)) s"
 }
 # Tests that need most of the kernel: published ports, service addresses, ping, names, drains, fragments, mixed drivers, kinds of links,
-# encryption and the renewal of its keys, and a node with wireguard-go beside one with the kernel's WireGuard.
+# encryption and the renewal of its keys, a node with wireguard-go beside one with the kernel's WireGuard, and a peer of the VPN.
 NETNS='mixed and (scale_in or in_flight or keep_their_task or ingress or directions or isolated or vip_udp or fragments
  or crosses or unreachable) or test_exec_and_client or test_doctor_names or test_encryption or test_encrypted_network or test_requests_are_encrypted
  or test_wireguard_go_is or test_a_public_link or test_only_programs_send or test_changes_of_the_setting
+ or test_a_peer_reaches_its_network and ebpf
  or test_topology and (wireguard or vlan or bond) or test_ipvlan or takes_the_shortcut or test_sctp_reaches or test_fast_path'
 # shellcheck disable=SC2086,SC2116 # one line
 NETNS=$(echo $NETNS)
