@@ -18,6 +18,7 @@
 #include "control/image/images_int.h"
 
 #define BUILDAH_GRACE_MS 5000 /* after SIGTERM it unmounts and removes its containers */
+#define PLAIN_NAME "Dockerfile"
 
 struct build {
 	struct job job;
@@ -25,7 +26,7 @@ struct build {
 	char *program, *context, *file, *netns;
 	bool always, pulled;      /* pull each image, also one that is here; the last of bases was */
 	const char *for_buildkit; /* see image_build_for_buildkit */
-	char *cpp_error;
+	bool renamed;             /* buildah gets a copy of the Dockerfile, PLAIN_NAME */
 };
 
 static void next_base(struct build *b);
@@ -40,7 +41,6 @@ static void fini(struct job *j)
 	free(b->context);
 	free(b->file);
 	free(b->netns);
-	free(b->cpp_error);
 	j->im->builds--;
 }
 
@@ -77,8 +77,6 @@ static void say(void *arg, const char *line)
 	struct build *b = arg;
 	int step, steps, at = 0;
 	char text[2000];
-	if (!b->cpp_error)
-		b->cpp_error = image_build_cpp_error(line);
 
 	/* With several stages, a line is "[1/2] STEP 1/3: FROM ...". */
 	const char *of_stage = *line == '[' ? strstr(line, "] STEP ") : NULL;
@@ -141,13 +139,6 @@ static void on_built(void *arg, int code, struct buf *, struct buf *errout)
 	struct stat st;
 	if (!ok(b, code, errout, ""))
 		return;
-	if (b->cpp_error) {
-		job_fail(
-			&b->job, MESH_E_INVALID,
-			"cpp has dropped the end of %s (%.300s); give the file a name without .in to build it as it is",
-			b->file, b->cpp_error);
-		return;
-	}
 
 	/* A step may have put links at these paths, which lead out of the sandbox when this process opens them. */
 	(void)unlink(archive);
@@ -192,7 +183,7 @@ static void build(struct build *b)
 {
 	const char *context = BUILD_WORK "/context", *id = BUILD_WORK "/id";
 	const char *ignore = write_ignore_file(b) ? BUILD_WORK "/ignore" : NULL;
-	CLEAN_FREE char *file = xasprintf("%s/%s", context, b->file);
+	CLEAN_FREE char *file = b->renamed ? xstrdup(BUILD_WORK "/" PLAIN_NAME) : xasprintf("%s/%s", context, b->file);
 	/* The capabilities of docker's containers that buildah does not give by itself. */
 	const char *const last[] = { "--isolation",
 		                     "chroot",
@@ -314,6 +305,33 @@ static void next_base(struct build *b)
 
 /* ---- 1. unpack the context ---- */
 
+/* buildah would pass a Dockerfile.in through the C preprocessor, which drops what looks like a comment of C. */
+static int avoid_cpp(struct build *b, const char *path, struct buf *text, struct mesh_err *err)
+{
+	static const char *const ignore_files[] = { ".dockerignore", ".containerignore" };
+	const char *suffix = strrchr(b->file, '.');
+	if (!streq(suffix, ".in"))
+		return 0;
+
+	const char *directive = image_build_cpp_directive(buf_str(text));
+	if (directive)
+		return mesh_fail(
+			err, MESH_E_INVALID,
+			"%.200s has a line that begins with \"%s\", but is not preprocessed: build the output of "
+			"cpp, or put a space after the # of a comment",
+			b->file, directive);
+
+	CLEAN_FREE char *copy = xasprintf("%s/" PLAIN_NAME, b->job.tmp);
+	for (size_t i = 0; i < ARRAY_SIZE(ignore_files); i++) {
+		CLEAN_FREE char *from = xasprintf("%s%s", path, ignore_files[i]);
+		CLEAN_FREE char *to = xasprintf("%s%s", copy, ignore_files[i]);
+		if (link(from, to) && errno != ENOENT)
+			return mesh_fail(err, -errno, "%.200s%s", b->file, ignore_files[i]);
+	}
+	b->renamed = true;
+	return fs_write(copy, buf_str(text), text->len, 0600, FS_CACHED, err);
+}
+
 static void on_unpacked(void *arg, int code, struct buf *, struct buf *errout)
 {
 	struct build *b = arg;
@@ -332,6 +350,8 @@ static void on_unpacked(void *arg, int code, struct buf *, struct buf *errout)
 		rc = mesh_fail(&err, MESH_E_INVALID, "forbidden path outside the build context: %s", b->file);
 	else if (!real || fs_read(real, 1 << 20, &text, NULL))
 		rc = mesh_fail(&err, MESH_E_INVALID, "Cannot locate specified Dockerfile: %s", b->file);
+	else
+		rc = avoid_cpp(b, real, &text, &err);
 	if (rc) {
 		buf_fini(&text);
 		job_end(&b->job, rc, NULL, &err);

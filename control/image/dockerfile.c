@@ -232,13 +232,15 @@ bool image_build_binds(const char *dockerfile)
 	return false;
 }
 
-char *image_build_cpp_error(const char *line)
+const char *image_build_cpp_directive(const char *dockerfile)
 {
-	const char *warning = strstr(line, "level=warning msg=\"Ignoring ");
-	if (!warning)
-		return NULL;
+	static const char *const directives[] = { "#include ", "#define ", "#ifdef ", "#ifndef ", "#endif" };
 
-	/* An ordinary comment of a Dockerfile is an error for cpp too, but does no harm. */
-	const char *error = strstr(warning, "fatal error: ") ?: strstr(warning, "error: unterminated ");
-	return error ? xstrndup(error, strcspn(error, "\\")) : NULL;
+	for (const char *line = dockerfile; *line; line += strspn(line, "\n")) {
+		for (size_t i = 0; i < ARRAY_SIZE(directives); i++)
+			if (starts_with(line, directives[i]))
+				return directives[i];
+		line += strcspn(line, "\n");
+	}
+	return NULL;
 }

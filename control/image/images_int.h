@@ -206,11 +206,8 @@ void image_build_bases(const char *dockerfile, const struct str_list *args, stru
 const char *image_build_for_buildkit(const char *dockerfile);
 /* Has a step a bind mount? Buildah takes such a step from its cache, also after the mounted files have changed. */
 bool image_build_binds(const char *dockerfile);
-/*
- * buildah gives a Dockerfile.in to cpp, and only warns if that drops the rest of the file. Returns cpp's error from such
- * a line of buildah, which the caller frees, or NULL.
- */
-char *image_build_cpp_error(const char *line);
+/* Returns a directive of the C preprocessor with which a line begins, or NULL. For Docker, such a line is a comment. */
+const char *image_build_cpp_directive(const char *dockerfile);
 
 /* ---- verify.c ---- */
 /*

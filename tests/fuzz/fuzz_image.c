@@ -54,7 +54,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 	image_build_bases(text, &(struct str_list){ 0 }, &bases);
 	(void)image_build_for_buildkit(text);
 	(void)image_build_binds(text);
-	free(image_build_cpp_error(text));
+	(void)image_build_cpp_directive(text);
 	strs_clear(&bases);
 	(void)image_config_change(config, text, &err);
 	json_decref(config);
