@@ -721,11 +721,19 @@ static bool json_empty(const json_t *j)
 	}
 }
 
+/* Newer versions of the Engine API have these members of a service. Clients send 0 only if the user has asked for it. */
+static bool zero_counts(const char *name, const json_t *j)
+{
+	return json_is_number(j) && (!strcasecmp(name, "SwapBytes") || !strcasecmp(name, "MemorySwappiness"));
+}
+
 #define MAX_UNKNOWN 32 /* limits the length of the error message */
 
 static void note_unknown(const struct reader *r, const struct path *at, const json_t *j)
 {
-	if (!r->unknown || r->unknown->n >= MAX_UNKNOWN || json_empty(j))
+	if (!r->unknown || r->unknown->n >= MAX_UNKNOWN)
+		return;
+	if (json_empty(j) && !zero_counts(at->name, j))
 		return;
 	CLEAN_BUF struct buf where = { 0 };
 	put_path(r, at, &where);

@@ -124,7 +124,8 @@ static int keys(const json_t *o, const char *at, const char *const *known, const
 	const char *key;
 	json_t *v;
 	json_object_foreach((json_t *)o, key, v) {
-		if (!body_given(v) || is_in(known, key))
+		bool given = body_given(v) || (streq(key, "Umask") && json_is_number(v)); /* 0 is a mask too. */
+		if (!given || is_in(known, key))
 			continue;
 		if (is_in(never, key))
 			return UNSUPPORTED(err, "%s%s is not supported", at, key);

@@ -292,6 +292,9 @@ static void bad_specs(void **)
 
 static void unknown_fields_are_said(void **)
 {
+	expect_message(501, "POST", "/services/create",
+	               "{\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"b\"},\"Resources\":{\"SwapBytes\":0}}}",
+	               "TaskTemplate.Resources.SwapBytes is not supported");
 	expect_message(
 		201, "POST", "/services/create",
 		"{\"Name\":\"a\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"b\",\"Devices\":[\"/dev/x\"]}}}",
