@@ -461,7 +461,7 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	"  mesh.autoscale.down=2m                  delay before tasks are removed\n"                                   \
 	"  mesh.autoscale.idle=10m                 time without traffic until the last task stops\n"                   \
 	"  mesh.autoscale.wake=HOW                 what starts a task again: handshake, syn, lookup\n"                 \
-	"  mesh.cron=SCHEDULE                      when a job runs: \"30 3 * * *\", @daily\n"                          \
+	"  mesh.cron=SCHEDULE                      when a job runs: \"30 3 * * *\", @daily, @manual\n"                 \
 	"  mesh.cron.zone=UTC                      the time zone of the schedule\n"                                    \
 	"  mesh.cron.overlap=skip|queue|replace    what happens if the previous run has not ended\n"                   \
 	"  mesh.cron.now=false|true                also run the job when it is created or changed\n"                   \

@@ -551,6 +551,9 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 			CLEAN_FREE char *next = local_time_of(js(w->service, "JobStatus.NextExecution"));
 			if (*js(w->service, "JobStatus.Error"))
 				return mesh_fail(err, MESH_E_RUNTIME, "%s", js(w->service, "JobStatus.Error"));
+			if (streq(json_string_value(json_object_get(jo(w->service, "Spec.Labels"), "mesh.cron")),
+			          "@manual"))
+				return 0;
 			if (!*next)
 				continue; /* the leader has not counted it yet */
 			if (!w->screen.quiet)

@@ -153,7 +153,10 @@ static char *summary_of(struct inquiry *q)
 	const struct md_job_status *j = q->service->job_status;
 	unsigned long long wanted = q->wanted;
 
-	if (q->job && j && j->clock == MD_JOB_RESTS && !q->failed.len)
+	bool rests = q->job && j && j->clock == MD_JOB_RESTS && !q->failed.len;
+	if (rests && streq(smap_get(&q->service->spec.labels, MD_LABEL_CRON), "@manual"))
+		return xstrdup("the job runs only when it is started by hand");
+	if (rests)
 		return xasprintf("the job runs next in %s", why_span(q, j->next_execution - q->now));
 	if (q->job)
 		return xasprintf("%llu of %llu tasks of the job are complete, %zu run", (unsigned long long)q->complete,

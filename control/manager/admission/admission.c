@@ -18,12 +18,14 @@
 #include "control/model/labels/pod.h"
 #include "control/model/labels/publish.h"
 
-/* Has this machine the time zone of mesh.cron? */
+/* Has this machine the time zone of mesh.cron? A manager that does not know @manual would run the job at once. */
 static int check_zone(const struct admission *a, const struct md_service_spec *spec, struct mesh_err *err)
 {
 	struct md_cron c;
 	struct zone *z = NULL;
 	int rc = md_cron_parse(&spec->labels, &c, err);
+	if (!rc && c.manual && store_level(a->store) < STORE_LEVEL_PRIVATE)
+		return mesh_fail(err, MESH_E_INVALID, "label " MD_LABEL_CRON ": upgrade all managers to use @manual");
 	if (!rc && c.timed && a->load_zone(c.zone, &z, err))
 		rc = mesh_wrap(err, MESH_E_INVALID, "label " MD_LABEL_CRON);
 	zone_free(z);

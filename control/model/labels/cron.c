@@ -44,7 +44,8 @@ int md_cron_parse(const struct str_map *labels, struct md_cron *out, struct mesh
 		return alone ? mesh_fail(err, MESH_E_INVALID, "label %s: means nothing without " MD_LABEL_CRON, alone)
 		             : 0;
 	}
-	int rc = cron_parse(take_zone(text, out), &out->at, err);
+	out->manual = streq(text, "@manual");
+	int rc = out->manual ? 0 : cron_parse(take_zone(text, out), &out->at, err);
 	if (rc)
 		return mesh_wrap(err, rc, "label " MD_LABEL_CRON);
 	if (zone && *out->zone && !streq(zone, out->zone))

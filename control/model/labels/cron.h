@@ -19,7 +19,8 @@ enum md_overlap : int {
 	MD_OVERLAP_REPLACE, /* the last run is stopped */
 };
 struct md_cron {
-	bool timed; /* it has mesh.cron */
+	bool timed;  /* it has mesh.cron */
+	bool manual; /* it has no times, and runs only when somebody asks */
 	struct cron at;
 	char zone[65];
 	enum md_overlap overlap;

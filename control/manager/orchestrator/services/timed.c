@@ -95,8 +95,29 @@ static void note_missed(struct md_job_status *j, const struct passed *p, const c
 	str_set(&j->missed_reason, reason);
 }
 
+static void decide_manual(struct reconcile *rec, bool busy)
+{
+	const struct md_job_status *j = rec->svc->job_status;
+	bool ended = !busy && j->clock == MD_JOB_RUNS;
+	if (!ended && !j->schedule)
+		return;
+
+	/* A change of the label alone leaves the times of the earlier schedule. */
+	struct md_service *svc = orch_edit_service(rec->orch, rec->svc->meta.id);
+	rec->svc = svc;
+	free(TAKE(svc->job_status->schedule));
+	free(TAKE(svc->job_status->error));
+	svc->job_status->next_execution = 0;
+	if (ended)
+		svc->job_status->clock = MD_JOB_RESTS;
+}
+
 void timed_decide(struct reconcile *rec, const struct md_cron *c, bool busy)
 {
+	if (c->manual) {
+		decide_manual(rec, busy);
+		return;
+	}
 	if (restoring_is_drill(rec->orch->s)) {
 		wake_at(rec, rec->orch->now + DRILL_POLL);
 		return;
