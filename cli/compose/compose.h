@@ -43,6 +43,7 @@ struct compose_opts {
 	const char *workdir; /* absolute; relative paths start here */
 	const char *home;    /* for ~ in volumes */
 	bool no_folder;      /* the text is from no file, so a relative path of a bind mount is an error */
+	bool as_compose;     /* env_file and a missing restart mean what they mean in Compose, and not in Swarm */
 	bool raw;            /* leaves variables as they are (stack config --skip-interpolation) */
 };
 
@@ -84,6 +85,8 @@ struct compose {
 [[nodiscard]] int compose_load(struct compose *c, const struct compose_file *files, size_t n,
                                const struct compose_opts *opts, struct mesh_err *err);
 void compose_fini(struct compose *c);
+/* Has one of the files a version 3.x? A file with a fault has none. */
+bool compose_is_for_swarm(const struct compose_file *files, size_t n);
 
 /*
  * Returns {"networks":[…], "secrets":[…], "configs":[…], "services":[…], "places":{…}}:

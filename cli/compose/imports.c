@@ -90,30 +90,32 @@ static void anchor_paths(struct check *ck, struct cv *service)
 struct siblings {
 	const char *path;
 	const struct cv *own, *included;
+	const char *section; /* "services" or "jobs" */
 };
 
 static int extend(struct loader *l, const struct siblings *near, struct cv *service, struct mesh_err *err);
 
 /* Only the named service is checked: the rest of its file may need other variables. */
-static int base_in_file(struct loader *l, const struct cv *extends, struct cv **out, struct mesh_err *err)
+static int base_in_file(struct loader *l, const char *section, const struct cv *extends, struct cv **out,
+                        struct mesh_err *err)
 {
 	const char *path = l->trail->file, *name = l->trail->service;
 	const struct compose_opts *outer = l->ck.c->opts;
 	struct compose_opts inner = *outer;
 	struct cv *tree = NULL;
 	int rc = tree_of(l, path, cv_get(extends, "file") ?: extends, &tree, err);
-	const struct cv *found = rc < 0 ? NULL : checked_map(checked_map(tree, "services"), name);
+	const struct cv *found = rc < 0 ? NULL : checked_map(checked_map(tree, section), name);
 
 	if (!found)
 		return rc;
 	struct cv *root = cv_new(l->ck.a, CV_MAP, found);
 	*out = cv_copy(l->ck.a, found);
-	cv_set(l->ck.a, cv_member(l->ck.a, root, "services"), name, *out);
+	cv_set(l->ck.a, cv_member(l->ck.a, root, section), name, *out);
 	inner.workdir = folder_of(l, path);
 	l->ck.c->opts = &inner;
 	rc = load_checked(&l->ck, root, err);
 	if (!rc)
-		rc = extend(l, &(struct siblings){ .path = path }, *out, err);
+		rc = extend(l, &(struct siblings){ .path = path, .section = section }, *out, err);
 	anchor_paths(&l->ck, *out);
 	l->ck.c->opts = outer;
 	return rc;
@@ -143,7 +145,7 @@ static int extend(struct loader *l, const struct siblings *near, struct cv *serv
 	if (rc < 0)
 		return rc;
 	l->trail = &step;
-	rc = path ? base_in_file(l, extends, &base, err) : base_nearby(l, near, &base, err);
+	rc = path ? base_in_file(l, near->section, extends, &base, err) : base_nearby(l, near, &base, err);
 	l->trail = step.up;
 	if (rc < 0)
 		return rc;
@@ -158,9 +160,10 @@ static int extend(struct loader *l, const struct siblings *near, struct cv *serv
 	return check_totals(l, extends, err);
 }
 
-int import_extended(struct loader *l, struct cv *root, const struct cv *included, struct mesh_err *err)
+static int extend_section(struct loader *l, const char *section, struct cv *root, const struct cv *included,
+                          struct mesh_err *err)
 {
-	const struct siblings near = { NULL, checked_map(root, "services"), checked_map(included, "services") };
+	const struct siblings near = { NULL, checked_map(root, section), checked_map(included, section), section };
 
 	CV_EACH(near.own, it) {
 		int rc = extend(l, &near, checked_map(near.own, it->key), err);
@@ -168,6 +171,13 @@ int import_extended(struct loader *l, struct cv *root, const struct cv *included
 			return rc;
 	}
 	return 0;
+}
+
+int import_extended(struct loader *l, struct cv *root, const struct cv *included, struct mesh_err *err)
+{
+	int rc = extend_section(l, "services", root, included, err);
+
+	return rc < 0 ? rc : extend_section(l, "jobs", root, included, err);
 }
 
 /* ---- include ------------------------------------------------------------------------------------- */
@@ -233,16 +243,22 @@ static void keep_contents(struct check *ck, const struct cv *root, const char *s
 	}
 }
 
-/* Resolves what needs the folder or the variables of the included files, and leaves only their sections. */
-static void detach(struct check *ck, struct cv *root)
+static void anchor_section(struct check *ck, const struct cv *section)
 {
-	drop_resets(root);
-	CV_EACH(cv_get(root, "services"), it) {
+	CV_EACH(section, it) {
 		struct cv *build = checked_map(it->v, "build");
 		if (build && !cv_get(build, "context"))
 			cv_set(ck->a, build, "context", cv_str(ck->a, ".", build));
 		anchor_paths(ck, it->v);
 	}
+}
+
+/* Resolves what needs the folder or the variables of the included files, and leaves only their sections. */
+static void detach(struct check *ck, struct cv *root)
+{
+	drop_resets(root);
+	anchor_section(ck, cv_get(root, "services"));
+	anchor_section(ck, cv_get(root, "jobs"));
 	keep_contents(ck, root, "configs", &ck->c->opts->env);
 	keep_contents(ck, root, "secrets", &ck->c->opts->secret->env);
 	for (uint32_t i = root->n; i--;)

@@ -204,7 +204,7 @@ int interpolate(struct arena *a, struct cv *root, const struct compose_env *env,
                 struct mesh_err *err)
 {
 	static const char *const sections[] = { "name",     "include", "services", "volumes",
-		                                "networks", "secrets", "configs" };
+		                                "networks", "secrets", "configs",  "jobs" };
 
 	for (size_t i = 0; i < ARRAY_SIZE(sections); i++) {
 		struct cv_path here = { NULL, sections[i], 0 };

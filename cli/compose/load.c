@@ -49,7 +49,20 @@ struct env_reader {
 	struct cv *env;
 	const struct cv *at;
 	enum env_rules rules;
+	const struct cv *own; /* the service's environment */
 };
+
+/* In Compose, the variables of an env file can also come from the service's environment. */
+static const char *env_file_variable(void *arg, const char *name)
+{
+	const struct env_reader *r = arg;
+	const struct compose_opts *o = r->ck->c->opts;
+	const char *value = o->env.get(o->env.arg, name);
+
+	if (value || !o->as_compose || !cv_is(cv_get(r->own, name), CV_STR))
+		return value;
+	return cv_at(r->own, name);
+}
 
 static int env_file_line(void *arg, const char *name, const char *value, struct mesh_err *err)
 {
@@ -102,7 +115,7 @@ static bool parse_both_ways(struct env_reader *r, const struct buf *text, const 
 /* A file that docker stack refuses, such as one with export, is read as docker compose reads it. */
 static int parse_env_file(struct env_reader *r, struct buf *text, const char *path, struct mesh_err *err)
 {
-	const struct compose_env *env = &r->ck->c->opts->env;
+	const struct compose_env *env = &(struct compose_env){ env_file_variable, r };
 	CLEAN_BUF struct buf trial = { 0 };
 
 	if (streq(cv_at(r->at, "format"), "raw"))
@@ -121,13 +134,13 @@ static int parse_env_file(struct env_reader *r, struct buf *text, const char *pa
 	return 0;
 }
 
-static int read_env_file(struct check *ck, const struct cv *entry, struct cv *env, enum env_rules rules,
-                         struct mesh_err *err)
+static int read_env_file(struct env_reader *reader, struct mesh_err *err)
 {
+	struct check *ck = reader->ck;
+	const struct cv *entry = reader->at;
 	const struct cv *required = cv_get(entry, "required");
 	const char *path = file_path(ck, cv_at(entry, "path"));
 	const struct compose_opts *o = ck->c->opts;
-	struct env_reader reader = { ck, env, entry, rules };
 	struct mesh_err why = { 0 };
 	struct buf text = { 0 };
 	int rc = o->read(o->arg, path, ENV_FILE_MAX, &text, &why);
@@ -135,7 +148,7 @@ static int read_env_file(struct check *ck, const struct cv *entry, struct cv *en
 	if (rc == -ENOENT && cv_is(required, CV_BOOL) && !required->i)
 		rc = 0;
 	else if (!rc)
-		rc = parse_env_file(&reader, &text, path, &why);
+		rc = parse_env_file(reader, &text, path, &why);
 	if (!rc && ck->a->text > 4 * COMPOSE_MAX_TEXT)
 		rc = mesh_fail(&why, MESH_E_INVALID, "the env files of all services are too large together");
 	if (rc < 0)
@@ -153,7 +166,7 @@ static int env_files(struct check *ck, struct cv *service, enum env_rules rules,
 		return 0;
 	struct cv *env = cv_new(ck->a, CV_MAP, files);
 	CV_EACH(files, it) {
-		int rc = read_env_file(ck, it->v, env, rules, err);
+		int rc = read_env_file(&(struct env_reader){ ck, env, it->v, rules, own }, err);
 		if (rc < 0)
 			return rc;
 	}
@@ -162,6 +175,42 @@ static int env_files(struct check *ck, struct cv *service, enum env_rules rules,
 	cv_set(ck->a, service, "environment", env);
 	cv_del(service, "env_file");
 	return 0;
+}
+
+static int all_env_files(struct check *ck, const struct cv *root, enum env_rules rules, struct mesh_err *err)
+{
+	static const char *const sections[] = { "services", "jobs" };
+
+	if (ck->c->opts->raw)
+		return 0;
+	for (size_t i = 0; i < ARRAY_SIZE(sections); i++)
+		CV_EACH(cv_get(root, sections[i]), it) {
+			int rc = env_files(ck, it->v, rules, err);
+			if (rc < 0)
+				return rc;
+		}
+	return 0;
+}
+
+/* ---- restarts ------------------------------------------------------------------------------------ */
+
+/*
+ * Compose does not start a service without restart again. Here a task that fails or loses its node is still replaced.
+ * A service whose completion another one awaits becomes a job, which needs no policy for that.
+ */
+static void default_restarts(struct check *ck, const struct cv *services)
+{
+	struct cv *awaited = cv_new(ck->a, CV_MAP, NULL);
+
+	CV_EACH(services, service)
+		CV_EACH(cv_get(service->v, "depends_on"), it)
+			if (streq(cv_at(it->v, "condition"), "service_completed_successfully") &&
+			    cv_get(services, it->key))
+				cv_set(ck->a, awaited, it->key, it->v);
+	CV_EACH(services, it)
+		if (cv_is(it->v, CV_MAP) && !*cv_at(it->v, "restart") && !cv_get(it->v, "deploy") &&
+		    !cv_get(awaited, it->key))
+			cv_set(ck->a, it->v, "restart", cv_str(ck->a, "on-failure", it->v));
 }
 
 /* ---- external objects ---------------------------------------------------------------------------- */
@@ -392,9 +441,9 @@ int load_into(struct loader *l, struct cv *root, struct cv **all, struct mesh_er
 		rc = import_included(l, root, &included, err);
 	if (!rc)
 		rc = import_extended(l, root, included, err);
-	CV_EACH(cv_get(root, "services"), it)
-		if (!rc && !ck->c->opts->raw)
-			rc = env_files(ck, it->v, rules, err);
+	/* Compose reads the env files of a project when all its files are merged. */
+	if (!rc && (l->trail || !ck->c->opts->as_compose))
+		rc = all_env_files(ck, root, rules, err);
 	if (!rc)
 		rc = externals(ck, root, err);
 	if (rc < 0)
@@ -455,8 +504,30 @@ int compose_load(struct compose *c, const struct compose_file *files, size_t n, 
 	drop_resets(c->root);
 	int rc = externals(&l.ck, c->root, err);
 	if (!rc)
-		profiles(&l.ck, cv_get(c->root, "services"));
-	return rc;
+		rc = jobs_to_services(&l.ck, c->root, err);
+	if (rc < 0)
+		return rc;
+
+	profiles(&l.ck, cv_get(c->root, "services"));
+	if (!opts->as_compose)
+		return 0;
+	default_restarts(&l.ck, cv_get(c->root, "services"));
+	return all_env_files(&l.ck, c->root, AS_COMPOSE, err);
+}
+
+bool compose_is_for_swarm(const struct compose_file *files, size_t n)
+{
+	bool found = false;
+
+	for (size_t i = 0; i < n && !found; i++) {
+		struct compose c = { 0 };
+		struct mesh_err err = { 0 };
+		struct cv *root = NULL;
+		found = !load_yaml(&(struct check){ &c, &c.arena }, &files[i], &root, &err) &&
+		        word_matches("3 3.*", cv_at(root, "version"));
+		compose_fini(&c);
+	}
+	return found;
 }
 
 void compose_fini(struct compose *c)

@@ -109,7 +109,11 @@ int norm_env_file(struct check *ck, struct cv **v, const struct cv_path *at, str
 			if (!key_find(entry, member->key))
 				return cv_fail(member->v, err, "%.250s Additional property %.80s is not allowed",
 				               cv_path_str(ck->a, &here), member->key);
-			if (!strcmp(member->key, "required") && member->v->kind != CV_BOOL)
+			if (!streq(member->key, "required") || cv_unresolved(ck, member->v))
+				continue;
+			if (word_matches("true false", cv_text(member->v)))
+				member->v = cv_bool(ck->a, streq(member->v->s, "true"), member->v);
+			if (member->v->kind != CV_BOOL)
 				return must_be(ck, member->v, &inner, "boolean", err);
 		}
 	}
@@ -146,6 +150,8 @@ int norm_external(struct check *ck, struct cv **v, const struct cv_path *at, str
 		return must_be(ck, e, at, "boolean or mapping", err);
 	CV_EACH(e, it) {
 		struct cv_path here = { at, it->key, 0 };
+		if (starts_with(it->key, "x-"))
+			continue;
 		if (strcmp(it->key, "name"))
 			return cv_fail(it->v, err, "%.250s Additional property %.80s is not allowed",
 			               cv_path_str(ck->a, at), it->key);

@@ -110,6 +110,7 @@ static const struct key service_network_keys[] = {
 	{ "interface_name", SH_STR, K_IGNORED },
 	{ "priority", SH_NUM, K_IGNORED },
 	{ "gw_priority", SH_NUM, K_IGNORED },
+	{ "use_service_name_alias", SH_BOOL },
 	END,
 };
 static const struct key port_keys[] = {
@@ -167,6 +168,7 @@ static const struct key build_keys[] = {
 	{ "cache_to", SH_ANY, K_IGNORED },
 	{ "entitlements", SH_ANY, K_IGNORED },
 	{ "isolation", SH_ANY, K_IGNORED },
+	{ "no_cache_filter", SH_ANY, K_IGNORED, .note = "write no_cache: true" },
 	{ "platforms", SH_ANY, K_IGNORED, .note = "set the service's platform" },
 	{ "privileged", SH_ANY, K_IGNORED },
 	{ "provenance", SH_ANY, K_IGNORED },
@@ -182,6 +184,19 @@ static const struct key include_keys[] = {
 	{ "path", SH_STR_OR_LIST },
 	{ "project_directory", SH_STR },
 	{ "env_file", SH_STR_OR_LIST },
+	END,
+};
+
+static const struct key schedule_keys[] = {
+	{ "cron", SH_STR },
+	{ "timezone", SH_STR, K_EMPTY },
+	{ "concurrency", SH_STR, .words = "forbid queue" },
+	{ "missed_fires", SH_STR, K_IGNORED, .words = "one skip", .note = "missed times make one run", .quiet = "one" },
+	END,
+};
+static const struct key triggers_keys[] = {
+	{ "manual", SH_BOOL },
+	{ "schedule", SH_LIST, 0, schedule_keys, norm_schedule },
 	END,
 };
 
@@ -259,6 +274,7 @@ static const struct key service_keys[] = {
 	{ "cpu_quota", SH_INT },
 	{ "extends", SH_OBJ, 0, extends_keys, norm_extends },
 	{ "mem_limit", SH_SIZE, K_EMPTY },
+	{ "triggers", SH_OBJ, 0, triggers_keys, norm_triggers }, /* only of jobs */
 	/* additions that only other commands of Compose use */
 	{ "attach", SH_ANY },
 	{ "develop", SH_ANY },
@@ -286,6 +302,9 @@ static const struct key service_keys[] = {
 	  .note = "remove it, and place the service on nodes whose meshd has that runtime (meshd --runtime)",
 	  .harmless = "runc crun nvidia io.containerd.runc.*" },
 	{ "storage_opt", SH_ANY, K_RESTRICTS, .note = "remove it, and use read_only with a tmpfs of limited size" },
+	{ "umask", SH_ANY, K_RESTRICTS, .note = "set it in the command: sh -c 'umask 077 && exec PROGRAM'",
+	  .harmless = "0 00 000 0000 0o0 0o000 2 02 002 0002 0o2 0o002 022 0022 0o22 0o022 18",
+	  .quiet = "022 0022 0o22 0o022 18" },
 	{ "use_api_socket", SH_ANY, K_IGNORED, .note = "mount the socket under volumes" },
 	{ "uts", SH_ANY, K_IGNORED, .note = "write hostname: '{{.Node.Hostname}}'" },
 	{ "cpu_shares", SH_ANY, K_RESTRICTS, .note = USE_CPUS, .harmless = "0 1024", .quiet = "0 1024" },
@@ -351,6 +370,7 @@ const struct key compose_root[] = {
 	{ "version", SH_STR },
 	{ "name", SH_STR },
 	{ "services", SH_MAP, 0, service_keys },
+	{ "jobs", SH_MAP, 0, service_keys },
 	{ "networks", SH_MAP, K_NULL | K_OPEN, network_keys },
 	{ "volumes", SH_MAP, K_NULL, volume_keys },
 	{ "secrets", SH_MAP, K_NULL, secret_keys },
@@ -524,6 +544,26 @@ static int check_text(struct check *ck, struct cv *v, const struct cv_path *at, 
 	return 0;
 }
 
+/* Compose also takes days and weeks. Returns the duration with hours in their place. */
+static const char *without_days(struct check *ck, const char *text)
+{
+	CLEAN_BUF struct buf out = { 0 };
+
+	if (!strpbrk(text, "dw") || strlen(text) > 100)
+		return text;
+	while (*text) {
+		size_t digits = strspn(text, "0123456789.");
+		char *end;
+		double number = strtod(text, &end);
+		if (digits && end == text + digits && (*end == 'd' || *end == 'w'))
+			buf_printf(&out, "%.9fh", number * (*end == 'd' ? 24 : 7 * 24));
+		else
+			buf_put(&out, text, strnlen(text, digits + 1));
+		text += strnlen(text, digits + 1);
+	}
+	return arena_str(ck->a, buf_str(&out), out.len);
+}
+
 static int check_amount(struct check *ck, struct cv *v, const struct cv_path *at, enum shape shape,
                         struct mesh_err *err)
 {
@@ -536,6 +576,7 @@ static int check_amount(struct check *ck, struct cv *v, const struct cv_path *at
 	if (rc < 0)
 		return rc;
 	if (shape == SH_DURATION) {
+		v->s = without_days(ck, v->s);
 		rc = duration_parse(v->s, &n, &why);
 		return rc < 0 ? cv_fail(v, err, "%.250s Does not match format 'duration'", cv_path_str(ck->a, at)) : 0;
 	}

@@ -94,8 +94,13 @@ int norm_health_test(struct check *, struct cv **, const struct cv_path *, struc
 int norm_networks(struct check *, struct cv **, const struct cv_path *, struct mesh_err *);
 int norm_ports(struct check *, struct cv **, const struct cv_path *, struct mesh_err *);
 int norm_refs(struct check *, struct cv **, const struct cv_path *, struct mesh_err *);
+int norm_schedule(struct check *, struct cv **, const struct cv_path *, struct mesh_err *); /* jobs.c */
+int norm_triggers(struct check *, struct cv **, const struct cv_path *, struct mesh_err *); /* jobs.c */
 int norm_ulimits(struct check *, struct cv **, const struct cv_path *, struct mesh_err *);
 int norm_volumes(struct check *, struct cv **, const struct cv_path *, struct mesh_err *);
+
+/* jobs.c: moves the jobs of the merged tree to its services. */
+[[nodiscard]] int jobs_to_services(struct check *ck, struct cv *root, struct mesh_err *err);
 
 /* merge.c: merges over into base; over has priority. */
 void merge_trees(struct check *ck, struct cv *base, struct cv *over);

@@ -573,7 +573,8 @@ static int put_network(struct ctx *x, json_t *list, const char *name, const stru
 	if (strcmp(name, "default") && !cv_get(cv_get(x->p->c->root, "networks"), name))
 		return SERVICE_FAIL(x, v ? v : x->s, "undefined network \"%.80s\"", name);
 	aliases = json_list(cv_get(v, "aliases"));
-	if (!special)
+	const struct cv *by_name = cv_get(v, "use_service_name_alias");
+	if (!special && (!by_name || cv_true(by_name)))
 		json_array_append_new(aliases, json_string(x->name));
 	one = json_pack("{s:s}", "Target", target);
 	if (json_array_size(aliases))

@@ -19,8 +19,7 @@ static void put_shown(struct buf *out, const char *value)
 	terminal_escape(out, value, cut ? (size_t)(digest - value) + DIGEST_SHOWN : strlen(value), false);
 }
 
-/* Leaves out the first part of the path, unless a field of the service itself has that name too. */
-static const char *short_field(const char *field)
+const char *change_short_field(const char *field)
 {
 	static const char *const plain[] = { "TaskTemplate.ContainerSpec.", "TaskTemplate.", "Mode.Replicated.",
 		                             "EndpointSpec." };
@@ -38,7 +37,7 @@ char *change_text(const json_t *change)
 	const char *from = js(change, "From"), *to = js(change, "To");
 	struct buf text = { 0 };
 
-	put_shown(&text, short_field(js(change, "Field")));
+	put_shown(&text, change_short_field(js(change, "Field")));
 	buf_puts(&text, !*from ? ": + " : !*to ? ": - " : ": ");
 	put_shown(&text, from);
 	buf_puts(&text, *from && *to ? " -> " : "");

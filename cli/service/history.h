@@ -10,5 +10,7 @@ extern const struct command service_history_command;
 
 /* Returns to the spec with this number in the history. */
 [[nodiscard]] int service_rollback_to(struct cli *c, const char *name, int64_t number, struct mesh_err *err);
+/* Leaves out the first part of the path, unless a field of the service itself has that name too. */
+const char *change_short_field(const char *field);
 /* "Image: web:1 -> web:2", on one line. The caller frees it. */
 char *change_text(const json_t *change);

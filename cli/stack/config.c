@@ -5,7 +5,7 @@
 #include <libgen.h>
 
 #include "cli/core/terminal.h"
-#include "cli/stack/files.h"
+#include "cli/stack/inputs.h"
 #include "cli/stack/stack.h"
 #include "cli/traefik/traefik.h"
 
@@ -101,6 +101,23 @@ static int from_traefik(struct cli *c, struct stack_files *in, struct mesh_err *
 	return rc;
 }
 
+static int load_inputs(struct cli *c, struct stack_files *in, bool raw, struct mesh_err *err)
+{
+	struct stack_inputs inputs __attribute__((cleanup(inputs_fini))) = { 0 };
+
+	inputs_read_flags(c, &inputs);
+	int rc = inputs_find_here(&inputs, err);
+	if (rc)
+		return rc;
+	inputs_add_dotenv(&inputs, &stack_files_machine);
+
+	const struct stack_names names = inputs_names(&inputs);
+	rc = stack_files_load(in, &names, raw, err);
+	if (in->dotenv_advice)
+		strs_add(&in->compose.warnings, in->dotenv_advice);
+	return rc;
+}
+
 static int run_config(struct cli *c, struct mesh_err *err)
 {
 	struct stack_files in = { 0 };
@@ -111,7 +128,7 @@ static int run_config(struct cli *c, struct mesh_err *err)
 		                 "--from-traefik needs the values of variables: leave out --skip-interpolation");
 	if (!converts && flag_given(c, "traefik-file"))
 		return mesh_fail(err, MESH_E_USAGE, "--traefik-file needs --from-traefik");
-	int rc = stack_files_load(c, &in, raw, err);
+	int rc = load_inputs(c, &in, raw, err);
 	if (!rc && converts)
 		rc = from_traefik(c, &in, err);
 	else if (!rc)

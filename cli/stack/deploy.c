@@ -4,6 +4,7 @@
 
 #include "cli/core/api.h"
 #include "cli/stack/files.h"
+#include "cli/stack/meaning.h"
 #include "cli/stack/release/release.h"
 #include "cli/stack/remembered.h"
 #include "cli/stack/ship/local.h"
@@ -36,15 +37,14 @@ static int load_files(struct cli *c, struct remembered *flags, struct stack_file
 	struct mesh_err why = { 0 };
 	int recalled = remembered_fetch(c, c->args[0], flags, &why);
 
-	/* A file that is gone explains the errors of the stack file. These come before an error of the daemon. */
-	if (recalled == MESH_E_NOT_FOUND) {
-		*err = why;
-		return recalled;
-	}
+	/* The errors of the files come before an error of the daemon. */
+	int rc = remembered_choose(c, flags, err);
+	if (rc)
+		return rc;
 
+	const struct stack_names names = remembered_names(flags);
 	in->ship = flags->with_files ? local_ship : NULL;
-	in->env_files = &flags->env_files;
-	int rc = stack_files_load(c, in, false, err);
+	rc = stack_files_load(in, &names, false, err);
 	if (!rc && recalled)
 		rc = check_manager(c, err);
 	if (rc)
@@ -53,9 +53,7 @@ static int load_files(struct cli *c, struct remembered *flags, struct stack_file
 		*err = why;
 		return recalled;
 	}
-
-	remembered_record(flags, in->source);
-	return 0;
+	return meaning_confirm(c, in, &(struct meaning_question){ c->args[0], flags->source }, err);
 }
 
 static int run_deploy(struct cli *c, struct mesh_err *err)
@@ -78,6 +76,8 @@ static int run_deploy(struct cli *c, struct mesh_err *err)
 		rc = load_files(c, &flags, &in, err);
 	if (!rc)
 		rc = stack_files_plan(c, &in, r.stack, &r.plan, err);
+	if (!rc)
+		remembered_record(&flags, &in);
 	if (!rc || in.compose.root)
 		stack_print_warnings(&in.compose);
 	if (!rc && flags.with_files)
@@ -104,6 +104,7 @@ static const struct flag deploy_flags[] = {
 	STACK_FILES_FLAGS,
 	{ "detach", 'd', F_BOOL, NULL, "true",
 	  "Exit immediately instead of waiting for the stack services to converge" },
+	{ "forget", 0, F_LIST, "strings", NULL, "Go on without this file or variable of the last release" },
 	RELEASE_FLAGS,
 	{ "prune", 0, F_BOOL, NULL, NULL, "Prune services that are no longer referenced" },
 	{ "resolve-image", 0, F_STR, NULL, "always",
@@ -121,14 +122,14 @@ const struct command stack_deploy_command = {
 		"contents of a config or secret create a new version of it (name.2). The leader deploys services\n"
 		"in the order of depends_on, also after this command has ended.\n"
 		"\n"
-		"A stack remembers --env-file and --with-files, until a deploy has --env-file /dev/null or\n"
-		"--with-files=false.",
+		"A stack remembers the files, profiles and variables of its last release, --read-as and\n"
+		"--with-files. A note names each one that the deploy takes from there, and how to end that.",
 	FLAGS(deploy_flags),
 	.run = run_deploy,
 	.min = 1,
 	.max = 1,
 	.comp = "stack",
-	.example = "  meshctl stack deploy -c shop.yml shop\n"
+	.example = "  meshctl stack deploy shop\n"
 		   "  meshctl stack deploy -c shop.yml --dry-run shop\n"
 		   "  meshctl stack deploy -c shop.yml -c production.yml --prune shop",
 };

@@ -62,13 +62,17 @@ static int read_path(void *, const char *path, size_t max, struct buf *out, stru
 
 	if (fd < 0)
 		return mesh_fail(err, -errno, "open %.300s", path);
-	if (fstat(fd, &st) == 0 && !S_ISREG(st.st_mode))
-		return mesh_fail(err, MESH_E_INVALID, "open %.300s: not a regular file", path);
+	if (fstat(fd, &st) == 0 && !S_ISREG(st.st_mode)) {
+		int rc = mesh_fail(err, MESH_E_INVALID, "open %.300s: not a regular file", path);
+		return S_ISDIR(st.st_mode) ? -EISDIR : rc;
+	}
 	int rc = read_fd(fd, max, out);
 	if (rc == -EFBIG)
 		return mesh_fail(err, MESH_E_INVALID, "open %.300s: larger than %zu KiB", path, max / 1024);
 	return rc < 0 ? mesh_fail(err, rc, "read %.300s", path) : 0;
 }
+
+const struct compose_opts stack_files_machine = { .env = { env_get, NULL }, .read = read_path };
 
 static bool has_only_placeholders(const char *path)
 {
@@ -101,13 +105,25 @@ void stack_files_fini(struct stack_files *in)
 	compose_fini(&in->compose);
 	strs_clear(&in->profiles);
 	strs_clear(&in->warnings);
-	strs_clear(&in->dotenv.warnings);
+	strs_clear(&in->recalled);
+	strs_clear(&in->named.warnings);
+	strs_clear(&in->beside.warnings);
 	arena_fini(&in->arena);
 	json_decref(in->source);
 	json_decref(in->replayed);
 }
 
 /* ---- variables ----------------------------------------------------------------------------------- */
+
+static const char *dotenv_variable(struct stack_files *in, struct stack_dotenv *d, const char *name)
+{
+	if (d->fault.code && !d->wanted && !streq(name, "COMPOSE_PROFILES"))
+		d->wanted = arena_str(&in->arena, name, strlen(name));
+	if (!cv_get(d->variables, name))
+		return NULL;
+	d->used = true;
+	return cv_at(d->variables, name);
+}
 
 static const char *variable(void *arg, const char *name)
 {
@@ -119,16 +135,18 @@ static const char *variable(void *arg, const char *name)
 	if (cv_get(in->variables, name))
 		return cv_at(in->variables, name);
 
-	if (in->dotenv.fault.code && !in->dotenv.wanted && !streq(name, "COMPOSE_PROFILES"))
-		in->dotenv.wanted = arena_str(&in->arena, name, strlen(name));
-	if (cv_get(in->dotenv.variables, name)) {
-		in->dotenv.used = true;
-		return cv_at(in->dotenv.variables, name);
-	}
+	value = dotenv_variable(in, &in->named, name);
+	if (!value && in->reads_beside)
+		value = dotenv_variable(in, &in->beside, name);
+	if (value)
+		return value;
+	if (cv_get(in->beside.variables, name))
+		cv_set(&in->arena, in->passed_over, name, cv_get(in->beside.variables, name));
 
-	if (cv_get(in->unread, name))
-		cv_set(&in->arena, in->passed_over, name, cv_get(in->unread, name));
-	return NULL;
+	value = json_string_value(json_object_get(in->remembered, name));
+	if (value)
+		strs_add_once(&in->recalled, name);
+	return value;
 }
 
 static int read_variables(struct stack_files *in, const struct compose_opts *from, const char *path, struct cv *map,
@@ -160,16 +178,21 @@ static const char *dotenv_advice(struct stack_files *in)
 	                    dotenv_name(in));
 }
 
+static bool passes_over(const struct stack_files *in)
+{
+	return !in->reads_beside && in->passed_over && in->passed_over->n;
+}
+
 static bool dotenv_matters(struct stack_files *in)
 {
 	struct compose other = { 0 };
 
-	if (!in->passed_over || !in->passed_over->n)
+	if (!passes_over(in))
 		return false;
-	in->variables = in->unread;
+	in->reads_beside = true;
 	bool differs = compose_load(&other, in->files.data, in->files.len, &in->recorder.from, NULL) < 0 ||
 	               !cv_equal(other.root, in->compose.root);
-	in->variables = NULL;
+	in->reads_beside = false;
 	compose_fini(&other);
 	return differs;
 }
@@ -177,14 +200,35 @@ static bool dotenv_matters(struct stack_files *in)
 /* Adds the advice to an error that a variable of .env may have caused. */
 static int with_advice(struct stack_files *in, int rc, struct mesh_err *err)
 {
-	if (!err || !in->passed_over || !in->passed_over->n || strs_has(&in->compose.warnings, dotenv_advice(in)))
+	if (!err || !passes_over(in) || strs_has(&in->compose.warnings, dotenv_advice(in)))
 		return rc;
 	size_t n = strlen(err->msg);
 	snprintf(err->msg + n, sizeof(err->msg) - n, " (%s)", dotenv_advice(in));
 	return rc;
 }
 
+/* A directory with the name .env is often a virtual environment of Python. */
+static void read_dotenv(struct stack_files *in, const struct compose_opts *from, const char *path,
+                        struct stack_dotenv *d)
+{
+	d->variables = cv_new(&in->arena, CV_MAP, NULL);
+	int rc = read_variables(in, from, path, d->variables, &d->warnings, &d->fault);
+	if (rc == -ENOENT || rc == -EISDIR)
+		d->fault = (struct mesh_err){ 0 };
+}
+
 /* ---- loading ------------------------------------------------------------------------------------- */
+
+/* An env_file or include may have read the same .env, by its absolute path. */
+static void warn_of_beside(struct stack_files *in)
+{
+	for (size_t i = 0; i < in->beside.warnings.n; i++) {
+		const char *text = in->beside.warnings.v[i];
+		CLEAN_FREE char *absolute = xasprintf("%s/%s", in->opts.workdir, strstr(text, ".env:") ?: text);
+		if (!strs_has(&in->compose.warnings, absolute))
+			strs_add(&in->compose.warnings, text);
+	}
+}
 
 static int load(struct stack_files *in, const struct compose_opts *from, struct mesh_err *err)
 {
@@ -195,22 +239,26 @@ static int load(struct stack_files *in, const struct compose_opts *from, struct 
 	in->opts = source_record(&in->recorder, in->files.data, in->files.len);
 	in->source = in->recorder.record;
 	int rc = compose_load(&in->compose, in->files.data, in->files.len, &in->opts, err);
-	if (in->dotenv.wanted)
-		return mesh_fail(err, MESH_E_INVALID, "cannot look up the variable %.100s: %s", in->dotenv.wanted,
-		                 in->dotenv.fault.msg);
+	const struct stack_dotenv *faulty = in->named.wanted ? &in->named : &in->beside;
+	if (faulty->wanted)
+		return mesh_fail(err, MESH_E_INVALID, "cannot look up the variable %.100s: %s", faulty->wanted,
+		                 faulty->fault.msg);
 	if (rc < 0)
 		return with_advice(in, rc, err);
 
-	if (in->dotenv.used)
-		strs_add_all(&in->compose.warnings, &in->dotenv.warnings);
+	if (in->read_as)
+		jset(in->source, "Options.ReadAs", json_string(in->read_as));
+	if (in->named.used)
+		strs_add_all(&in->compose.warnings, &in->named.warnings);
+	if (in->reads_beside)
+		warn_of_beside(in);
 	strs_add_all(&in->compose.warnings, &in->warnings);
 	if (dotenv_matters(in))
-		strs_add(&in->compose.warnings, dotenv_advice(in));
+		in->dotenv_advice = dotenv_advice(in);
 	return 0;
 }
 
-/* Accepts "-c a -c b" and "-c a,b". */
-static void split_commas(const struct str_list *given, struct str_list *out)
+void stack_split_commas(const struct str_list *given, struct str_list *out)
 {
 	for (size_t i = 0; i < given->n; i++) {
 		CLEAN_FREE char *names = xstrdup(given->v[i]);
@@ -225,7 +273,7 @@ static int add_files(struct stack_files *in, const struct str_list *given, const
 {
 	struct str_list names = { 0 };
 
-	split_commas(given, &names);
+	stack_split_commas(given, &names);
 	int rc = names.n ? 0 : mesh_fail(err, MESH_E_INVALID, "specify a Compose file (with --compose-file)");
 	for (size_t i = 0; i < names.n && !rc; i++) {
 		struct buf text = { 0 };
@@ -249,40 +297,57 @@ static bool has_path(const struct str_list *paths, const char *path)
 	return false;
 }
 
+static int choose_meaning(struct stack_files *in, const struct stack_names *names, struct compose_opts *opts,
+                          struct mesh_err *err)
+{
+	const char *choice = names->read_as ?: opts->env.get(opts->env.arg, STACK_READ_AS);
+
+	if (!choice || !*choice)
+		choice = names->read_as_before;
+	if (!choice) {
+		opts->as_compose = !compose_is_for_swarm(in->files.data, in->files.len);
+		return 0;
+	}
+	if (!streq(choice, "compose") && !streq(choice, "swarm"))
+		return mesh_fail(err, MESH_E_USAGE, "--read-as and " STACK_READ_AS " take compose or swarm");
+	opts->as_compose = streq(choice, "compose");
+	in->read_as = opts->as_compose ? "compose" : "swarm";
+	return 0;
+}
+
 static int load_named(struct stack_files *in, const struct stack_names *names, const struct compose_opts *from,
                       struct mesh_err *err)
 {
-	struct cv *map = cv_new(&in->arena, CV_MAP, NULL);
-	struct compose_opts with_dotenv = *from;
+	struct compose_opts opts = *from, with_dotenv = *from;
+	int rc = choose_meaning(in, names, &opts, err);
 
-	split_commas(names->profiles, &in->profiles);
-	if (names->dotenv && !has_path(names->env_files, names->dotenv)) {
-		/* The file may be only for a mount, in a program's own syntax. A fault counts when a variable is wanted. */
-		in->dotenv.variables = cv_new(&in->arena, CV_MAP, NULL);
-		(void)read_variables(in, from, names->dotenv, in->dotenv.variables, &in->dotenv.warnings,
-		                     &in->dotenv.fault);
-	}
+	if (rc < 0)
+		return rc;
+	stack_split_commas(names->profiles, &in->profiles);
+	if (names->dotenv && !has_path(names->env_files, names->dotenv))
+		read_dotenv(in, from, names->dotenv, &in->named);
 
 	in->env = from->env;
+	in->variables = cv_new(&in->arena, CV_MAP, NULL);
 	with_dotenv.env = (struct compose_env){ variable, in };
 	for (size_t i = 0; i < names->env_files->n; i++) {
 		const char *path = names->env_files->v[i];
-		in->variables = map;
-		int rc = read_variables(in, &with_dotenv, path, map, &in->warnings, err);
+		rc = read_variables(in, &with_dotenv, path, in->variables, &in->warnings, err);
 		if (rc < 0)
 			return rc;
-		if (in->dotenv.wanted)
+		if (in->named.wanted)
 			return mesh_fail(err, MESH_E_INVALID, "cannot look up a variable for %.100s: %s", path,
-			                 in->dotenv.fault.msg);
+			                 in->named.fault.msg);
 	}
 
-	if (!in->variables) {
-		/* A fault in a file that nobody named stops no deploy. */
-		(void)read_variables(in, from, dotenv_name(in), map, NULL, NULL);
-		in->unread = map;
+	CLEAN_FREE char *beside = path_clean(dotenv_name(in));
+	if (!names->env_files->n && !from->no_folder && !streq(beside, names->dotenv)) {
+		read_dotenv(in, from, dotenv_name(in), &in->beside);
 		in->passed_over = cv_new(&in->arena, CV_MAP, NULL);
 	}
-	return load(in, from, err);
+	in->reads_beside = opts.as_compose;
+	in->remembered = names->remembered;
+	return load(in, &opts, err);
 }
 
 int stack_files_read(struct stack_files *in, const struct stack_names *names, const struct compose_opts *from,
@@ -311,10 +376,8 @@ static int find_workdir(struct stack_files *in, struct mesh_err *err)
 	return realpath(dir, in->workdir) ? 0 : mesh_fail(err, -errno, "%.300s", dir);
 }
 
-int stack_files_load(struct cli *c, struct stack_files *in, bool raw, struct mesh_err *err)
+int stack_files_load(struct stack_files *in, const struct stack_names *names, bool raw, struct mesh_err *err)
 {
-	const struct stack_names names = { flag_list(c, "compose-file"), in->env_files ?: flag_list(c, "env-file"),
-		                           flag_list(c, "profile") };
 	const struct compose_opts arguments = { .read = read_argument };
 	const struct compose_opts isolated = {
 		.env = { given_variable, NULL }, .read = read_nothing, .raw = raw, .no_folder = true
@@ -329,15 +392,20 @@ int stack_files_load(struct cli *c, struct stack_files *in, bool raw, struct mes
 		.home = getenv("HOME"),
 		.raw = raw,
 	};
-	int rc = add_files(in, names.files, &arguments, err);
+	int rc = add_files(in, names->files, &arguments, err);
 
 	if (!rc)
 		rc = find_workdir(in, err);
-	return rc < 0 ? rc : load_named(in, &names, getenv(STACK_ISOLATED) ? &isolated : &machine, err);
+	if (rc < 0)
+		return rc;
+	return load_named(in, names, getenv(STACK_ISOLATED) ? &isolated : &machine, err);
 }
 
 int stack_files_replay(struct stack_files *in, const json_t *source, struct mesh_err *err)
 {
+	static const char *const kept[] = { "Options.EnvFiles", "Options.Files", "Options.FilesFound",
+		                            "Options.Environment", "Options.ReadAs" };
+
 	in->replayed = json_deep_copy(source);
 	EACH(one, jo(source, "Files")) {
 		struct compose_file f = { xstrdup(js(one, "Name")), xstrdup(js(one, "Text")), strlen(js(one, "Text")) };
@@ -345,10 +413,16 @@ int stack_files_replay(struct stack_files *in, const json_t *source, struct mesh
 	}
 	EACH(one, jo(source, "Options.Profiles"))
 		strs_add(&in->profiles, json_string_value(one) ?: "");
-	const struct compose_opts from = source_replay(in->replayed);
+
+	/* Only a deploy can give a stack the meaning of Compose, because it asks first. */
+	struct compose_opts from = source_replay(in->replayed);
+	if (!jo(source, "Options.ReadAs") && compose_is_for_swarm(in->files.data, in->files.len))
+		from.as_compose = false;
 	int rc = load(in, &from, err);
-	if (jo(source, "Options.EnvFiles"))
-		jset(in->source, "Options.EnvFiles", json_deep_copy(jo(source, "Options.EnvFiles")));
+
+	for (size_t i = 0; i < ARRAY_SIZE(kept); i++)
+		if (jo(source, kept[i]))
+			jset(in->source, kept[i], json_deep_copy(jo(source, kept[i])));
 	return rc;
 }
 
@@ -453,6 +527,45 @@ int stack_files_compare(struct cli *c, struct stack_files *in, const char *stack
 	if (d.rc < 0 && err)
 		*err = d.err;
 	return d.rc;
+}
+
+static int try_plan(struct deployed *d, const struct stack_files *in, const struct compose_opts *opts, json_t **plan)
+{
+	struct compose trial = { 0 };
+	struct mesh_err err = { 0 };
+	int rc = compose_load(&trial, in->files.data, in->files.len, opts, &err);
+
+	trial.deployed = deployed_service;
+	trial.deployed_arg = d;
+	json_decref(TAKE(*plan));
+	if (!rc)
+		rc = compose_plan(&trial, d->stack, plan, &err);
+	compose_fini(&trial);
+	return rc;
+}
+
+int stack_files_try(struct cli *c, struct stack_files *in, const char *stack, bool as_compose, json_t **plan)
+{
+	struct deployed d = { .c = c, .stack = stack };
+	struct compose_opts opts = in->recorder.from;
+	struct str_list recalled = in->recalled;
+	bool reads_beside = in->reads_beside;
+
+	opts.as_compose = as_compose;
+	opts.ship = NULL;
+	in->recalled = (struct str_list){ 0 };
+	in->reads_beside = as_compose;
+	int rc = try_plan(&d, in, &opts, plan);
+	if (rc < 0 && !as_compose) { /* The files may need a variable of .env. */
+		in->reads_beside = true;
+		rc = try_plan(&d, in, &opts, plan);
+	}
+
+	strs_clear(&in->recalled);
+	in->recalled = recalled;
+	in->reads_beside = reads_beside;
+	json_decref(d.services);
+	return rc;
 }
 
 int stack_files_plan(struct cli *c, struct stack_files *in, const char *stack, json_t **plan, struct mesh_err *err)

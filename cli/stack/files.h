@@ -16,18 +16,34 @@
 #define STACK_ISOLATED "MESH_STACK_ISOLATED"
 #define STACK_VARIABLE "MESH_STACK_VARIABLE_"
 
+/* This variable stands for --read-as where a stack has no flags: in the dashboard, and when it follows a repository. */
+#define STACK_READ_AS "MESH_READ_AS"
+
 /* The rows of a table of flags for a command that loads stack files. */
 /* clang-format off */
 #define STACK_FILES_FLAGS \
-	{ "compose-file", 'c', F_LIST, "strings", NULL, "Path to a Compose file, or \"-\" to read from stdin" }, \
-	{ "env-file", 0, F_LIST, "strings", NULL, "Read variables for the Compose file from a file, such as .env" }, \
-	{ "profile", 0, F_LIST, "strings", NULL, "Also take the services with this profile" }
+	{ "compose-file", 'c', F_LIST, "strings", NULL, "Path to a Compose file, or \"-\" to read from stdin (default: as Compose finds it)" }, \
+	{ "env-file", 0, F_LIST, "strings", NULL, "Read variables for the Compose file from this file instead of .env" }, \
+	{ "profile", 0, F_LIST, "strings", NULL, "Also take the services with this profile" }, \
+	{ "read-as", 0, F_STR, NULL, NULL, "Give the files the meaning of \"compose\" or \"swarm\" (default: by their version)", "compose swarm" }
 /* clang-format on */
 
 /* The values of STACK_FILES_FLAGS. No list is NULL. */
 struct stack_names {
 	const struct str_list *files, *env_files, *profiles;
-	const char *dotenv; /* a .env that another flag names, or NULL; it is read before env_files */
+	const char *dotenv;         /* a .env that another flag names, or NULL; it is read before env_files */
+	const char *read_as;        /* This and the next two may be NULL. */
+	const char *read_as_before; /* It counts if neither read_as nor STACK_READ_AS is set. */
+	const json_t *remembered;   /* {name: value}: these count for variables that are set nowhere else */
+};
+
+/* A .env may be only for a mount, in a program's own syntax. So a fault counts only when a variable is wanted. */
+struct stack_dotenv {
+	struct cv *variables;
+	struct str_list warnings;
+	bool used; /* a value has come from it */
+	struct mesh_err fault;
+	const char *wanted; /* a variable that the loader has looked for in it */
 };
 
 /* It starts zeroed, does not move, and needs stack_files_fini also after an error. */
@@ -38,31 +54,36 @@ struct stack_files {
 	/* The caller of stack_files_load may set these two, as in compose_opts. */
 	int (*ship)(void *arg, const char *stack, const char *path, bool writable, json_t **out, struct mesh_err *err);
 	void *ship_arg;
-	const struct str_list *env_files; /* It may set these in place of --env-file. */
+
+	const char *read_as;       /* the owner's choice, "compose" or "swarm"; NULL: the version decides */
+	const char *dotenv_advice; /* It is set if .env is not read, but would change a value. */
+	struct str_list recalled;  /* the variables that have come from stack_names.remembered */
 
 	struct VEC(struct compose_file) files;
 	char workdir[PATH_MAX];
 	struct str_list profiles;
 	struct compose_env env; /* has priority over variables */
 	struct arena arena;
-	struct cv *variables;     /* of --env-file */
-	struct cv *unread;        /* of a .env that no flag names */
-	struct cv *passed_over;   /* those of unread that the loader asked for */
-	struct str_list warnings; /* about the lines of --env-file */
-	struct {
-		struct cv *variables;
-		struct str_list warnings;
-		bool used; /* a value has come from it */
-		struct mesh_err fault;
-		const char *wanted; /* a variable that the loader has looked for in it */
-	} dotenv;                   /* of stack_names */
+	struct cv *variables;       /* of --env-file */
+	struct str_list warnings;   /* about the lines of --env-file */
+	struct stack_dotenv named;  /* of stack_names */
+	struct stack_dotenv beside; /* beside the first file, if there is no --env-file */
+	bool reads_beside;
+	struct cv *passed_over; /* the variables of beside that the loader has asked for in vain */
+	const json_t *remembered;
 	json_t *replayed;
 	struct source_recorder recorder;
 	struct compose_opts opts;
 };
 
-/* Loads what the flags name from this machine. raw: leaves variables as they are. */
-[[nodiscard]] int stack_files_load(struct cli *c, struct stack_files *in, bool raw, struct mesh_err *err);
+/* Has only this machine's variables and files. */
+extern const struct compose_opts stack_files_machine;
+/* Accepts "-c a -c b" and "-c a,b". */
+void stack_split_commas(const struct str_list *given, struct str_list *out);
+
+/* Loads from this machine. raw: leaves variables as they are. */
+[[nodiscard]] int stack_files_load(struct stack_files *in, const struct stack_names *names, bool raw,
+                                   struct mesh_err *err);
 /*
  * Loads by the callbacks of from alone. from->read gets the names as they are, and all other paths absolute.
  * from->workdir is the folder of the first file. What from points to must live as long as in.
@@ -77,6 +98,9 @@ struct stack_files {
 /* The same for a plan that is only compared. A mount at which a deploy would stop is no error. */
 [[nodiscard]] int stack_files_compare(struct cli *c, struct stack_files *in, const char *stack, json_t **plan,
                                       struct mesh_err *err);
+/* Plans the loaded files with one of the two meanings, for a comparison. It ships and records nothing. */
+[[nodiscard]] int stack_files_try(struct cli *c, struct stack_files *in, const char *stack, bool as_compose,
+                                  json_t **plan);
 void stack_files_fini(struct stack_files *in);
 /* Prints each warning once, to standard error. */
 void stack_print_warnings(struct compose *compose);

@@ -196,7 +196,8 @@ static int run_follow(struct cli *c, struct mesh_err *err)
 
 static const struct flag follow_flags[] = {
 	{ "branch", 'b', F_STR, NULL, NULL, "The branch (default: that of the repository)" },
-	{ "compose-file", 'c', F_LIST, "strings", NULL, "Path of a Compose file in the repository" },
+	{ "compose-file", 'c', F_LIST, "strings", NULL,
+	  "Path of a Compose file in the repository (default: as Compose finds it)" },
 	{ "detach", 'd', F_BOOL, NULL, NULL, "Do not wait until the release has ended" },
 	{ "env", 'e', F_LIST, NULL, NULL, "Set a variable of the Compose file (NAME=VALUE)" },
 	{ "env-file", 0, F_LIST, "strings", NULL, "Read variables from a file in the repository" },

@@ -17,7 +17,9 @@
 #include "cli/stack/checkout/repository.h"
 #include "cli/stack/files.h"
 #include "cli/stack/follow.h"
+#include "cli/stack/meaning.h"
 #include "cli/stack/release/release.h"
+#include "cli/stack/remembered.h"
 #include "cli/stack/stack.h"
 
 struct deploy {
@@ -154,12 +156,43 @@ static int build_and_submit(const struct deploy *d, struct stack_files *in, stru
 	return submit(d, plan, in->source, err);
 }
 
+/* The settings of stack follow are what such a stack remembers, except for the meaning of its files. */
+static int load_commit(struct deploy *d, struct stack_files *in, struct mesh_err *err)
+{
+	struct remembered last
+		__attribute__((cleanup(remembered_fini))) = { .inputs = { list_of(jo(d->job, "Files")),
+		                                                          list_of(jo(d->job, "EnvFiles")),
+		                                                          list_of(jo(d->job, "Profiles")) } };
+	struct compose_opts from = { .env = { variable, d },
+		                     .read = repository_read,
+		                     .missing = repository_lacks,
+		                     .ship = repository_ship,
+		                     .arg = d->files };
+	int rc = remembered_fetch(d->c, d->stack, &last, err);
+
+	if (!rc)
+		rc = inputs_find(&last.inputs, &from, 0, err);
+	if (rc)
+		return rc;
+	inputs_add_dotenv(&last.inputs, &from);
+
+	const char *first = last.inputs.files.v[0];
+	from.workdir = dirname(arena_printf(&in->arena, "%s/%.*s", d->files->root, (int)strcspn(first, ","), first));
+	CLEAN_FREE char *dotenv = named_dotenv(d->files, from.workdir);
+	struct stack_names names = remembered_names(&last);
+	names.dotenv = dotenv;
+	rc = stack_files_read(in, &names, &from, err);
+	if (rc)
+		return rc;
+
+	/* A deploy by hand takes no variables from this release. */
+	jset(in->source, "Options.Environment", json_array());
+	return meaning_confirm(d->c, in, &(struct meaning_question){ d->stack, last.source, .follows = true }, err);
+}
+
 static int deploy(struct cli *c, const json_t *job, json_t *result, struct mesh_err *err)
 {
-	CLEAN_STRS struct str_list files = list_of(jo(job, "Files")), env_files = list_of(jo(job, "EnvFiles")),
-				   profiles = list_of(jo(job, "Profiles"));
 	CLEAN_FREE char *root = xasprintf(SHIPPED_ROOT, js(job, "Stack"));
-	CLEAN_FREE char *first = xasprintf("%s/%s", root, files.n ? files.v[0] : "");
 	CLEAN_CLOSE int checkout = beneath_open(AT_FDCWD, GIT_CHECKOUT, err);
 	struct repository repository = { js(job, "Stack"),    root,    checkout, jo(job, "FileSecrets"),
 		                         jo(job, "Contents"), .cli = c };
@@ -169,15 +202,7 @@ static int deploy(struct cli *c, const json_t *job, json_t *result, struct mesh_
 	jset(result, "Bases", d.bases);
 	if (checkout < 0)
 		return checkout;
-	first[strcspn(first, ",")] = '\0';
-	const struct compose_opts from = { .env = { variable, &d },
-		                           .read = repository_read,
-		                           .missing = repository_lacks,
-		                           .ship = repository_ship,
-		                           .arg = &repository,
-		                           .workdir = dirname(first) };
-	CLEAN_FREE char *dotenv = named_dotenv(&repository, from.workdir);
-	int rc = stack_files_read(&in, &(struct stack_names){ &files, &env_files, &profiles, dotenv }, &from, err);
+	int rc = load_commit(&d, &in, err);
 	if (!rc)
 		rc = build_and_submit(&d, &in, err);
 	stack_files_fini(&in);

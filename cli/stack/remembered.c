@@ -2,6 +2,7 @@
 #include "cli/stack/remembered.h"
 
 #include <libgen.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/core/mem.h"
@@ -12,7 +13,18 @@
 
 void remembered_fini(struct remembered *r)
 {
-	strs_clear(&r->env_files);
+	inputs_fini(&r->inputs);
+	json_decref(r->source);
+	json_decref(r->variables);
+}
+
+struct stack_names remembered_names(const struct remembered *r)
+{
+	struct stack_names names = inputs_names(&r->inputs);
+
+	names.read_as_before = json_string_value(jo(r->source, "Options.ReadAs"));
+	names.remembered = r->variables;
+	return names;
 }
 
 /* ---- recording ---- */
@@ -43,23 +55,52 @@ static char *recorded_path(const char *folder, const char *given)
 	return relative_path(folder, path);
 }
 
-void remembered_record(const struct remembered *r, json_t *source)
+static json_t *recorded_paths(const json_t *source, const struct str_list *given)
 {
-	JSON_CLEAN paths = json_array();
+	json_t *paths = json_array();
 
-	for (size_t i = 0; i < r->env_files.n; i++) {
-		CLEAN_FREE char *path = recorded_path(js(source, "Folder"), r->env_files.v[i]);
-		if (!streq(r->env_files.v[i], "/dev/null"))
-			json_array_append_new(paths, json_string(path));
+	for (size_t i = 0; i < given->n; i++) {
+		CLEAN_FREE char *path = recorded_path(js(source, "Folder"), given->v[i]);
+		json_array_append_new(paths, json_string(path));
 	}
-	if (json_array_size(paths))
-		jset(source, "Options.EnvFiles", json_incref(paths));
+	return paths;
+}
+
+static void record_variables(const struct remembered *r, const struct stack_files *in)
+{
+	json_t *names = json_array(), *value;
+	const char *name;
+
+	json_object_foreach(jo(in->source, "Variables"), name, value) {
+		const json_t *before = json_object_get(r->variables, name);
+		if (in->env.get(in->env.arg, name) || strs_has(&in->recalled, name))
+			json_array_append_new(names, json_string(name));
+		else if (before && !json_equal(before, value))
+			fprintf(stderr,
+			        "warning: release %lld had %s from the environment. It now has the value of a file\n",
+			        r->release, name);
+	}
+	jset(in->source, "Options.Environment", names);
+
+	for (size_t i = 0; i < in->recalled.n; i++)
+		fprintf(stderr, "note: using the value of %1$s that release %2$lld had. To end that: --forget %1$s\n",
+		        in->recalled.v[i], r->release);
+}
+
+void remembered_record(const struct remembered *r, const struct stack_files *in)
+{
+	if (r->inputs.env_files.n)
+		jset(in->source, "Options.EnvFiles", recorded_paths(in->source, &r->inputs.env_files));
+	jset(in->source, "Options.Files", recorded_paths(in->source, &r->inputs.files));
+	/* The next search would not know the env files, which may have COMPOSE_FILE. */
+	if (r->inputs.searched && !r->inputs.env_files.n)
+		jset(in->source, "Options.FilesFound", json_true());
+	record_variables(r, in);
 }
 
 /* ---- recalling ---- */
 
-/* *source stays NULL if no release has files, or if the user may only read. */
-static int fetch_source(struct cli *c, const char *stack, json_t **source, long long *release, struct mesh_err *err)
+int remembered_fetch(struct cli *c, const char *stack, struct remembered *out, struct mesh_err *err)
 {
 	CLEAN_FREE char *name = url_dup(stack);
 	JSON_CLEAN about = NULL;
@@ -68,8 +109,8 @@ static int fetch_source(struct cli *c, const char *stack, json_t **source, long 
 	EACH(one, jo(about, "Releases")) {
 		if (!jb(one, "HasSource"))
 			continue;
-		*release = ji(one, "Number");
-		rc = api_get(c, source, err, "/_mesh/stacks/%s/source?release=%lld", name, *release);
+		out->release = ji(one, "Number");
+		rc = api_get(c, &out->source, err, "/_mesh/stacks/%s/source?release=%lld", name, out->release);
 		break;
 	}
 	if (rc != MESH_E_FORBIDDEN && !stack_route_missing(c, rc))
@@ -78,60 +119,233 @@ static int fetch_source(struct cli *c, const char *stack, json_t **source, long 
 	return 0;
 }
 
-/* Returns a recorded path as it is reached from the current directory. */
-static char *local_path(struct cli *c, const char *recorded)
+/* Returns the length of the path up to its last slash, with that slash. */
+static size_t folder_length(const char *path)
 {
-	const struct str_list *files = flag_list(c, "compose-file");
-	CLEAN_FREE char *first = xstrdup(files->n ? files->v[0] : "");
+	const char *slash = strrchr(path, '/');
 
-	first[strcspn(first, ",")] = '\0';
-	const char *slash = strrchr(first, '/');
-	if (*recorded == '/' || !slash)
-		return xstrdup(recorded);
-	return xasprintf("%.*s%s", (int)(slash + 1 - first), first, recorded);
+	return slash ? (size_t)(slash + 1 - path) : 0;
 }
 
-static int recall_env_files(struct cli *c, const json_t *source, long long release, struct remembered *out,
-                            struct mesh_err *err)
+/* Returns a recorded path as it is reached from the current directory. */
+static char *local_path(const struct remembered *r, const char *recorded)
+{
+	const char *first = r->inputs.files.v[0];
+
+	if (*recorded == '/')
+		return xstrdup(recorded);
+	return xasprintf("%.*s%s", (int)folder_length(first), first, recorded);
+}
+
+static bool has_file(const struct str_list *paths, const char *path)
+{
+	struct stat wanted, other;
+
+	if (stat(path, &wanted))
+		return strs_has(paths, path);
+	for (size_t i = 0; i < paths->n; i++)
+		if (!stat(paths->v[i], &other) && other.st_dev == wanted.st_dev && other.st_ino == wanted.st_ino)
+			return true;
+	return false;
+}
+
+static void print_note(const struct remembered *r, const char *flag, const struct str_list *values, const char *end)
 {
 	CLEAN_BUF struct buf flags = { 0 };
 
-	EACH(recorded, jo(source, "Options.EnvFiles")) {
-		CLEAN_FREE char *path = local_path(c, js(recorded, ""));
+	for (size_t i = 0; i < values->n; i++)
+		buf_printf(&flags, " %s %s", flag, values->v[i]);
+	if (flags.len)
+		fprintf(stderr, "note: using%s, as release %lld did. To end that: %s\n", buf_str(&flags), r->release,
+		        end);
+}
+
+/* ---- recalling the stack files ---- */
+
+static const char *first_name(const struct remembered *r)
+{
+	return js(json_array_get(jo(r->source, "Files"), 0), "Name");
+}
+
+/* The files of the release after its first. A record without Options.Files has their names as they were typed. */
+static void later_files(struct cli *c, const struct remembered *r, struct str_list *out)
+{
+	const json_t *files = jo(r->source, "Files");
+	size_t prefix = folder_length(first_name(r));
+
+	for (size_t i = 1; i < json_array_size(files); i++) {
+		const char *name = js(json_array_get(files, i), "Name");
+		const char *recorded = json_string_value(json_array_get(jo(r->source, "Options.Files"), i));
+		if (!strncmp(name, first_name(r), prefix))
+			name += prefix;
+		CLEAN_FREE char *path = local_path(r, recorded ?: name);
+		if (!has_file(flag_list(c, "forget"), path))
+			strs_add(out, path);
+	}
+}
+
+/* A search could find other files than the owner has named, such as the override file for development. */
+static int recall_first_file(struct remembered *r, struct mesh_err *err)
+{
+	bool was_named = *js(r->source, "Folder") && !jb(r->source, "Options.NoFolder") &&
+	                 !jb(r->source, "Options.FilesFound") && !streq(first_name(r), "stdin");
+
+	if (!was_named)
+		return inputs_find_here(&r->inputs, err);
+	CLEAN_FREE char *path = inputs_find_above(first_name(r));
+	if (!path)
+		return mesh_fail(
+			err, MESH_E_NOT_FOUND,
+			"release %lld was deployed with -c %.200s, which is missing here. Name the file with -c",
+			r->release, first_name(r));
+	strs_add(&r->inputs.files, path);
+	return 0;
+}
+
+/* Does the deploy name the first file of the release, and none that the release did not have? */
+static bool names_a_part(const struct remembered *r, const struct str_list *later)
+{
+	const struct str_list *given = &r->inputs.files;
+
+	for (size_t i = 1; i < given->n; i++)
+		if (!has_file(later, given->v[i]))
+			return false;
+	return streq(given->v[0] + folder_length(given->v[0]), first_name(r) + folder_length(first_name(r)));
+}
+
+/* Among other files, the place of one that is left out is not known. One that is gone has been replaced by them. */
+static int check_left_out(const struct remembered *r, const char *path, bool is_part, struct mesh_err *err)
+{
+	bool is_here = !access(path, F_OK);
+
+	if (is_part == is_here)
+		return 0;
+	return mesh_fail(err, MESH_E_INVALID,
+	                 "release %lld was deployed with -c %.200s, which %s. Name the file with -c, or go on without "
+	                 "it: --forget %.200s",
+	                 r->release, path, is_here ? "this deploy leaves out" : "is missing here", path);
+}
+
+static int recall_later_files(struct cli *c, struct remembered *r, bool *added, struct mesh_err *err)
+{
+	struct str_list *files = &r->inputs.files;
+	CLEAN_STRS struct str_list later = { 0 };
+
+	later_files(c, r, &later);
+	bool is_part = names_a_part(r, &later);
+	for (size_t i = 0; i < later.n; i++) {
+		if (has_file(files, later.v[i]))
+			continue;
+		int rc = check_left_out(r, later.v[i], is_part, err);
+		if (rc)
+			return rc;
+		*added = is_part;
+	}
+	if (!*added)
+		return 0;
+
+	CLEAN_FREE char *first = xstrdup(files->v[0]);
+	strs_clear(files);
+	strs_add(files, first);
+	strs_add_all(files, &later);
+	r->inputs.searched = false;
+	return 0;
+}
+
+static int recall_files(struct cli *c, struct remembered *r, struct mesh_err *err)
+{
+	const struct str_list *files = &r->inputs.files;
+	bool given = files->n, added = false;
+	int rc = given ? 0 : recall_first_file(r, err);
+
+	if (!rc && !strs_has(files, "-"))
+		rc = recall_later_files(c, r, &added, err);
+	if (rc)
+		return rc;
+
+	if (r->inputs.searched) {
+		CLEAN_BUF struct buf names = { 0 };
+		strs_put(&names, files, " and ");
+		fprintf(stderr, "note: using %s\n", buf_str(&names));
+	} else if (added || !given) {
+		print_note(r, "-c", files, files->n > 1 ? "--forget FILE" : "-c FILE");
+	}
+	return 0;
+}
+
+/* ---- recalling the rest ---- */
+
+static int recall_env_files(struct cli *c, struct remembered *r, struct mesh_err *err)
+{
+	struct str_list *files = &r->inputs.env_files;
+
+	EACH(recorded, jo(r->source, "Options.EnvFiles")) {
+		CLEAN_FREE char *path = local_path(r, js(recorded, ""));
+		if (has_file(flag_list(c, "forget"), path))
+			continue;
 		if (access(path, F_OK))
 			return mesh_fail(
 				err, MESH_E_NOT_FOUND,
 				"release %lld was deployed with --env-file %.200s, which is missing here. Name "
 				"the file with --env-file, or go on without it: --env-file /dev/null",
-				release, path);
-		strs_add(&out->env_files, path);
-		buf_printf(&flags, " --env-file %s", path);
+				r->release, path);
+		strs_add(files, path);
 	}
 
-	if (flags.len)
-		fprintf(stderr, "note: using%s, as release %lld did. To end that: --env-file /dev/null\n",
-		        buf_str(&flags), release);
+	CLEAN_FREE char *dotenv = local_path(r, ".env");
+	if (files->n != 1 || !streq(files->v[0], "/dev/null"))
+		print_note(r, "--env-file", files, "--env-file /dev/null");
+	else if (!access(dotenv, F_OK))
+		print_note(r, "--env-file", files, "--forget /dev/null");
 	return 0;
 }
 
-int remembered_fetch(struct cli *c, const char *stack, struct remembered *out, struct mesh_err *err)
+static void recall_profiles(struct remembered *r)
 {
-	JSON_CLEAN source = NULL;
-	long long release = 0;
+	EACH(profile, jo(r->source, "Options.Profiles"))
+		strs_add(&r->inputs.profiles, js(profile, ""));
+	print_note(r, "--profile", &r->inputs.profiles, "--profile ''");
+}
 
-	strs_add_all(&out->env_files, flag_list(c, "env-file"));
-	out->with_files = flag_bool(c, "with-files");
+/* A record without the list and without env files has all its variables from the environment. */
+static void recall_variables(struct cli *c, struct remembered *r)
+{
+	const json_t *listed = jo(r->source, "Options.Environment");
+	const char *name;
+	json_t *value;
+
+	r->variables = json_object();
+	json_object_foreach(jo(r->source, "Variables"), name, value) {
+		bool of_environment = listed ? list_find(listed, "", name) != NULL : !jo(r->source, "Options.EnvFiles");
+		if (of_environment && !strs_has(flag_list(c, "forget"), name))
+			json_object_set(r->variables, name, value);
+	}
+}
+
+int remembered_choose(struct cli *c, struct remembered *r, struct mesh_err *err)
+{
+	inputs_read_flags(c, &r->inputs);
+	r->with_files = flag_bool(c, "with-files");
 	if (getenv(STACK_ISOLATED))
 		return 0;
 
-	int rc = fetch_source(c, stack, &source, &release, err);
+	int rc = recall_files(c, r, err);
 	if (rc)
 		return rc;
-
-	if (!flag_given(c, "with-files") && jo(source, "Options.Shipped")) {
-		out->with_files = true;
+	if (!flag_given(c, "with-files") && jo(r->source, "Options.Shipped")) {
+		r->with_files = true;
 		fprintf(stderr, "note: using --with-files, as release %lld did. To end that: --with-files=false\n",
-		        release);
+		        r->release);
 	}
-	return flag_given(c, "env-file") ? 0 : recall_env_files(c, source, release, out, err);
+	if (!flag_given(c, "profile") && !getenv("COMPOSE_PROFILES"))
+		recall_profiles(r);
+	if (!r->inputs.read_as && !getenv(STACK_READ_AS) && streq(js(r->source, "Options.ReadAs"), "swarm"))
+		fprintf(stderr, "note: using --read-as swarm, as release %lld did. To end that: --read-as compose\n",
+		        r->release);
+	recall_variables(c, r);
+
+	if (!r->inputs.env_files.n)
+		rc = recall_env_files(c, r, err);
+	inputs_add_dotenv(&r->inputs, &stack_files_machine);
+	return rc;
 }

@@ -1,19 +1,26 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: gives a deploy the --env-file and --with-files of the stack's last release, unless it has these flags itself. */
+/* Role: gives a deploy those inputs of the stack's last release that it does not have itself. */
 #pragma once
 
 #include <jansson.h>
 
-#include "cli/core/command.h"
+#include "cli/stack/inputs.h"
 
 /* It starts zeroed, and needs remembered_fini also after an error. */
 struct remembered {
-	struct str_list env_files; /* as the user would name them in the current directory */
+	json_t *source; /* of the last release (source.h); NULL if none has files, or if the user may only read */
+	long long release;
+	struct stack_inputs inputs;
+	json_t *variables; /* {name: value}: those that the release had from the environment */
 	bool with_files;
 };
 
-/* Prints a note for each flag that it takes from the release. */
+/* Sets source and release. */
 [[nodiscard]] int remembered_fetch(struct cli *c, const char *stack, struct remembered *out, struct mesh_err *err);
+/* Sets the rest from the flags and the source. Prints a note for each flag that it takes from the release. */
+[[nodiscard]] int remembered_choose(struct cli *c, struct remembered *r, struct mesh_err *err);
+/* The result borrows r. */
+struct stack_names remembered_names(const struct remembered *r);
+/* Adds the inputs to the record of files that are planned, and prints a note about the variables of the release. */
+void remembered_record(const struct remembered *r, const struct stack_files *in);
 void remembered_fini(struct remembered *r);
-/* Adds the env files to the record of a release (source.h). */
-void remembered_record(const struct remembered *r, json_t *source);

@@ -122,6 +122,8 @@ struct compose_opts source_record(struct source_recorder *r, const struct compos
 		                                file_text(&files[i])));
 	for (size_t i = 0; o.profiles && i < o.profiles->n; i++)
 		json_array_append_new(jo(r->record, "Options.Profiles"), json_string(o.profiles->v[i]));
+	if (o.as_compose)
+		jset(r->record, "Options.AsCompose", json_true());
 	if (o.no_folder)
 		jset(r->record, "Options.NoFolder", json_true());
 	if (o.ship) {
@@ -192,5 +194,6 @@ struct compose_opts source_replay(const json_t *record)
 		.home = *js(record, "Home") ? js(record, "Home") : NULL,
 		.no_folder = !*js(record, "Folder") || jb(record, "Options.NoFolder"),
 		.keep_secrets = true,
+		.as_compose = jb(record, "Options.AsCompose"),
 	};
 }

@@ -9,7 +9,10 @@
  *           Variables      {name: value}: those that were asked for and set, also by --env-file
  *           Options        {"Profiles":[…], "Missing":{path of a bind mount: true}, "NoFolder":true,
  *                           "Shipped":{path of a bind mount: the answer of compose_opts.ship},
- *                           "EnvFiles":[those of --env-file, absolute or relative to Folder]}
+ *                           "EnvFiles":[those of --env-file, absolute or relative to Folder],
+ *                           "Files":[the names of Files, alike], "FilesFound":true: nobody has named them,
+ *                           "Environment":[the Variables that no file has given],
+ *                           "AsCompose":true: as in compose_opts, "ReadAs":the owner's choice of that}
  *         The files and variables that only secrets use are not recorded.
  */
 #pragma once

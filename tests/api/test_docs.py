@@ -61,7 +61,7 @@ def test_every_command_parses() -> None:
 def whole_stack_file(block: str) -> str:
     """Puts a part of a stack file where its first key belongs."""
     service = "services:\n  web:\n    image: mesh-demo:1\n"
-    if re.search(r"^services:", block, re.M):
+    if re.search(r"^(services|jobs):", block, re.M):
         return block
     if block.startswith("mesh."):
         host = "" if "mesh.http.host:" in block else "mesh.http.host: example.com\n"

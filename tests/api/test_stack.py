@@ -57,8 +57,8 @@ def cases(name):
 
 def both_configs(path, env):
     env = dict(os.environ, **env)
-    return [subprocess.run([tool, "stack", "config", "-c", path], capture_output=True, text=True, env=env, timeout=20)
-            for tool in ("docker", MESHCTL)]
+    return [subprocess.run([tool, "stack", "config", "-c", path, *flags], capture_output=True, text=True, env=env, timeout=20)
+            for tool, *flags in (["docker"], [MESHCTL, "--read-as", "swarm"])]
 
 
 @needs_client(28)
@@ -128,7 +128,7 @@ def objects(lab, kind, name):
 
 def one_file_of_all_keys(tmp_path):
     """Creates a service for each row of the key table that docker accepts."""
-    doc = {"services": {}, "networks": {}, "volumes": {}, "secrets": {}, "configs": {}}
+    doc = {"version": "3.13", "services": {}, "networks": {}, "volumes": {}, "secrets": {}, "configs": {}}
     n = 0
     for title, body in cases("keys"):
         if title in BEYOND or not body.lstrip().startswith("{") or "external" in body or "bridge" in body or "depends_on" in body:
@@ -209,7 +209,7 @@ def test_a_rich_file_gives_what_docker_gives(lab, stack, tmp_path):
 
 @needs_client(23)
 def test_each_client_goes_on_with_what_the_other_made(lab, stack, tmp_path):
-    text = "services: {a: {image: 'mesh-demo:1', networks: {default: {aliases: [x]}, z: }}}\nnetworks: {z: }"
+    text = "version: '3.8'\nservices: {a: {image: 'mesh-demo:1', networks: {default: {aliases: [x]}, z: }}}\nnetworks: {z: }"
     stack(text, cli="docker")
     lab.wait_running("st_a", 1)
     before = task_ids(lab, "st_a")
@@ -353,7 +353,7 @@ def test_listing_and_logs(lab, stack):
 
 
 def test_refusals(lab, stack):
-    assert lab.meshctl(1, "stack", "deploy", "st", rc=1).stderr == "specify a Compose file (with --compose-file)\n"
+    assert lab.meshctl(1, "stack", "deploy", "st", rc=1).stderr == "found no compose.yaml: specify a Compose file (with --compose-file)\n"
     assert "open nosuch.yml: No such file or directory" in lab.meshctl(1, "stack", "deploy", "-c", "nosuch.yml", "st", rc=1).stderr
     assert 'invalid stack name: "a b"' in lab.meshctl(1, "stack", "deploy", "-c", "-", "a b", rc=1, stdin="").stderr
     p = stack("services: {s: {image: 'mesh-demo:1', networks: [n]}}\nnetworks: {n: {external: true}}", rc=1)

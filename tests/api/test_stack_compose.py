@@ -27,9 +27,9 @@ def test_a_value_that_loses_a_dollar_causes_a_warning(tmp_path: Path) -> None:
         assert ".env:2: the value of G loses" in p.stderr and ".env:3: the value of H loses" in p.stderr
 
 
-def test_dotenv_is_read_by_flag_and_named_without(tmp_path: Path) -> None:
+def test_version_3_reads_dotenv_by_flag_and_names_it_without(tmp_path: Path) -> None:
     advice = ".env is not read, but sets TAG: add --env-file .env"
-    (tmp_path / "s.yml").write_text("services: {s: {image: 'a:${TAG:-1}'}}")
+    (tmp_path / "s.yml").write_text("version: '3'\nservices: {s: {image: 'a:${TAG:-1}'}}")
     (tmp_path / ".env").write_text("export TAG='2' # the newest\nOTHER=x\n")
     for p, image, said in [(config(tmp_path), "a:1", f"warning: {advice}\n"), (config(tmp_path, "--env-file", ".env"), "a:2", ""),
                            (config(tmp_path, "--env-file", ".env", TAG="3"), "a:3", ""), (config(tmp_path, TAG="3"), "a:3", ""),
@@ -40,7 +40,7 @@ def test_dotenv_is_read_by_flag_and_named_without(tmp_path: Path) -> None:
     assert config(tmp_path, "--env-file", ".env").stderr == ".env:2: the line must have the form NAME=value\n"
     (tmp_path / ".env").write_text("no variable\nTAG=2\n")
     assert advice in config(tmp_path).stderr
-    (tmp_path / "s.yml").write_text("services: {s: {image: 'a:${TAG:?}'}}")
+    (tmp_path / "s.yml").write_text("version: '3'\nservices: {s: {image: 'a:${TAG:?}'}}")
     assert advice in config(tmp_path).stderr
 
 

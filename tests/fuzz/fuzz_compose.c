@@ -76,7 +76,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct compose c = { 0 };
 	json_t *plan = NULL;
 
-	int rc = compose_load(&c, files, over.text ? 2 : 1, &fuzz_opts, &err);
+	struct compose_opts opts = fuzz_opts;
+	opts.as_compose = !compose_is_for_swarm(files, over.text ? 2 : 1);
+	int rc = compose_load(&c, files, over.text ? 2 : 1, &opts, &err);
 	if (rc < 0)
 		assert(err.code < 0 && err.msg[0]);
 	else

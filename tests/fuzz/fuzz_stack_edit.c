@@ -14,12 +14,6 @@
 
 #define OPENED "services: {web: {image: 'web:1', environment: [A=1], ports: ['80:80']}, db: {image: db}}"
 
-/* An edit names no files by flags. */
-const struct str_list *flag_list(const struct cli *, const char *)
-{
-	abort();
-}
-
 /* NULL: the files are refused. */
 static json_t *plan_of_source(const json_t *source)
 {

@@ -163,7 +163,9 @@ static void run_case(struct golden *g, const char *title, char **texts, size_t n
 
 	for (size_t i = 0; i < n; i++)
 		files[i] = (struct compose_file){ i ? "over.yml" : "stack.yml", texts[i], strlen(texts[i]) };
-	int rc = compose_load(&c, files, n, &opts, &err);
+	struct compose_opts chosen = opts;
+	chosen.as_compose = !strncmp(title, "compose:", 8);
+	int rc = compose_load(&c, files, n, &chosen, &err);
 	if (!rc && !config)
 		rc = compose_plan(&c, "st", &plan, &err);
 	json_object_del(plan, "places");
@@ -293,6 +295,11 @@ static void restrictions(void **)
 static void forms(void **)
 {
 	golden("forms");
+}
+
+static void meaning(void **)
+{
+	golden("meaning");
 }
 
 static void imports(void **)
@@ -456,7 +463,7 @@ int main(void)
 		cmocka_unit_test(keys),    cmocka_unit_test(language),     cmocka_unit_test(merging),
 		cmocka_unit_test(beyond),  cmocka_unit_test(errors),       cmocka_unit_test(seeds),
 		cmocka_unit_test(hostile), cmocka_unit_test(restrictions), cmocka_unit_test(forms),
-		cmocka_unit_test(imports),
+		cmocka_unit_test(imports), cmocka_unit_test(meaning),
 	};
 	int rc = cmocka_run_group_tests(tests, NULL, NULL);
 

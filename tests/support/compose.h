@@ -24,6 +24,7 @@
 #include "cli/compose/dialect.c"
 #include "cli/compose/dotenv.c"
 #include "cli/compose/imports.c"
+#include "cli/compose/jobs.c"
 #include "cli/compose/networks.c"
 #include "cli/compose/folders.c"
 #include "cli/compose/shipped.c"

@@ -29,9 +29,13 @@ int beneath_read(int dir, const char *path, size_t max, struct buf *out, struct 
 
 	if (fd < 0)
 		return fd;
-	if (fstat(fd, &st) || !S_ISREG(st.st_mode) || (size_t)st.st_size > max)
-		return mesh_fail(err, MESH_E_INVALID, "%.300s: expected a regular file of at most %zu KiB", path,
-		                 max / 1024);
+	if (fstat(fd, &st))
+		return mesh_fail(err, -errno, "read %.300s", path);
+	if (!S_ISREG(st.st_mode) || (size_t)st.st_size > max) {
+		int rc = mesh_fail(err, MESH_E_INVALID, "%.300s: expected a regular file of at most %zu KiB", path,
+		                   max / 1024);
+		return S_ISDIR(st.st_mode) ? -EISDIR : rc;
+	}
 	if (read(fd, buf_reserve(out, (size_t)st.st_size + 1), (size_t)st.st_size) != st.st_size)
 		return mesh_fail(err, -EIO, "read %.300s", path);
 	out->len += (size_t)st.st_size;

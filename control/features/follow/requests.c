@@ -127,8 +127,6 @@ static int check_repository(const struct store *s, const struct md_repository *r
 
 	if (r->branch && !is_free_of(r->branch, " ~^:?*[\\"))
 		return mesh_fail(err, MESH_E_INVALID, "'%.100s' is no name of a branch", r->branch);
-	if (!r->files.n)
-		return mesh_fail(err, MESH_E_INVALID, "specify a Compose file of the repository (with --compose-file)");
 	if (r->interval && (r->interval < NS_PER_SEC || r->interval > INTERVAL_MAX_NS))
 		return mesh_fail(err, MESH_E_INVALID, "the interval must be between 1s and 24h");
 
@@ -278,6 +276,12 @@ void follow_warn_of_losses(const struct store *s, const char *stack, const struc
 	for (size_t i = 0; i < old->env.n; i++)
 		if (!sets_variable(next, old->env.v[i]))
 			buf_printf(&lost, " --env %.*s", (int)strcspn(old->env.v[i], "="), old->env.v[i]);
+	for (size_t i = 1; i < old->files.n; i++)
+		if (!strs_has(&next->files, old->files.v[i]))
+			buf_printf(&lost, " -c %s", old->files.v[i]);
+	for (size_t i = 0; i < old->profiles.n; i++)
+		if (*old->profiles.v[i] && !strs_has(&next->profiles, old->profiles.v[i]))
+			buf_printf(&lost, " --profile %s", old->profiles.v[i]);
 	for (size_t i = 0; i < old->env_files.n; i++)
 		if (!strs_has(&next->env_files, old->env_files.v[i]))
 			buf_printf(&lost, " --env-file %s", old->env_files.v[i]);

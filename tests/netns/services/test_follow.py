@@ -136,9 +136,9 @@ def test_a_dotenv_that_is_named_is_read(lab: Lab, tmp_path: Path) -> None:
     follow(lab, repo.bare)
     run_commands((Path(__file__).parents[3] / "docs/guides/following.md").read_text(), "WORD=secret")
     assert container(lab)["Env"] == ["V=secret default"]
-    [advice] = re.findall(r"is not read, but sets MORE: add (.*)", change("-c", "sub/stack.yml"))
-    change(*advice.split())
-    assert container(lab)["Env"] == ["V=secret git"]
+    for flags in ["-c", "sub/stack.yml"], ["--env-file", "sub/.env"]:
+        change(*flags)
+        assert container(lab)["Env"] == ["V=secret git"]
 
     said = follow(lab, repo.bare, "--env-file", ".env", rc=1)
     assert "no longer has --env-file sub/.env --file-secret .env=shop-env\n" in said
@@ -211,7 +211,7 @@ def test_a_repository_reads_nothing_of_the_manager(lab: Lab, tmp_path: Path) -> 
 
 
 def test_a_dockerfile_reads_nothing_of_the_manager(lab: Lab, tmp_path: Path) -> None:
-    """The file is also a disk. Debian 12's buildah follows the link, and each buildah gives Dockerfile.in to cpp."""
+    """The file is also a disk. Debian 12's buildah follows the link, and each buildah would give Dockerfile.in to cpp."""
     repo, private = Repository(tmp_path), tmp_path / "private"
     private.mkdir(mode=0o700)
     (private / "file").write_text("ONLY_FOR_ROOT\n".ljust(512))
@@ -222,7 +222,7 @@ def test_a_dockerfile_reads_nothing_of_the_manager(lab: Lab, tmp_path: Path) -> 
         assert "ONLY_FOR_ROOT" not in said
         return said
 
-    assert "private/file: No such file" in log("Dockerfile.in", f'RUN false\n#include "{private}/file"')
+    assert "is not preprocessed" in log("Dockerfile.in", f'RUN false\n#include "{private}/file"')
     assert "Step 2/" in log("Dockerfile", "RUN --mount=type=bind,source=link,target=/m cat /m/file; false")
     disk = lab.run(["losetup", "--find", "--show", "--read-only", str(private / "file")]).stdout.strip()
     with open(disk) as held:  # the kernel frees the device when this is closed, also after a killed run

@@ -1,0 +1,187 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A file without version 3 means what it means in Compose, a stack that runs is asked first, and it remembers its inputs."""
+import json
+import subprocess
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from meshlab import IMAGE, MESHCTL, Lab, wait_for
+from repository import Repository
+
+BOX = f"image: '{IMAGE}', stop_grace_period: 0s"
+IDLE = f"{BOX}, scale: 0"
+
+
+def write(folder: Path, files: dict[str, str]) -> None:
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+
+
+def config(folder: Path, *flags: str, **env: str) -> str:
+    p = subprocess.run([MESHCTL, "stack", "config", *flags], cwd=folder, env=env, capture_output=True, text=True, timeout=20)
+    return p.stdout + p.stderr
+
+
+@pytest.mark.parametrize("saved", [b"TAG=2", b"\xef\xbb\xbfexport TAG='2' # new\r\n", b'A=2\r\nTAG="${A}"\r\n', "TAG=2\r\n".encode("utf-16")])
+def test_dotenv_is_read_as_it_is_saved(tmp_path: Path, saved: bytes) -> None:
+    write(tmp_path, {"compose.yaml": "services: {s: {image: 'a:${TAG:-1}'}}"})
+    (tmp_path / ".env").write_bytes(saved)
+    assert "image: a:2\n" in config(tmp_path) and "warning" not in config(tmp_path)
+    assert "image: a:3\n" in config(tmp_path, TAG="3")
+    for said in config(tmp_path, "--env-file", "/dev/null"), config(tmp_path, COMPOSE_DISABLE_ENV_FILE="1"), config(tmp_path, "--read-as", "swarm"):
+        assert "image: a:1\n" in said
+
+
+def test_a_dotenv_with_a_fault_gives_no_default(tmp_path: Path) -> None:
+    write(tmp_path, {"compose.yaml": "services: {s: {image: 'a:${TAG:-1}'}}", "plain.yml": "services: {s: {image: a}}", ".env": "TAG='hush"})
+    assert config(tmp_path) == "cannot look up the variable TAG: .env:1: the value of TAG has no closing quote\n"
+    assert "image: a\n" in config(tmp_path, "-c", "plain.yml")
+    (tmp_path / ".env").unlink()
+    (tmp_path / ".env").mkdir()
+    assert "image: a:1\n" in config(tmp_path)
+
+
+def test_env_files_are_read_as_compose_reads_them(tmp_path: Path) -> None:
+    write(tmp_path, {"compose.yaml": "services: {s: {image: a, env_file: .env, environment: {HOST: db, MODE: own}}}",
+                     "compose.override.yaml": "services: {s: {env_file: more.env}}",
+                     ".env": "PASSWORD=k7\nCOPY=$PASSWORD\n", "more.env": 'URL="pg://$HOST/$PASSWORD" # here\nMODE=file\n'})
+    said = config(tmp_path)
+    assert all(line in said for line in ("COPY: k7\n", "URL: pg://db/k7\n", "MODE: own\n")) and "warning" not in said
+    assert "COPY: $PASSWORD\n" in config(tmp_path, "--read-as", "swarm")
+
+
+def test_files_are_found_as_compose_finds_them(tmp_path: Path) -> None:
+    def user(name: str) -> str:
+        return f"services: {{s: {{image: a, user: {name}}}}}"
+
+    assert "specify a Compose file" in config(tmp_path)
+    for name in "docker-compose.yaml", "docker-compose.yml", "compose.yml", "compose.yaml", "docker-compose.override.yml", "compose.override.yml":
+        write(tmp_path, {name: user(name), "below/file": ""})
+        assert f"user: {name}\n" in config(tmp_path) and f"user: {name}\n" in config(tmp_path / "below")
+    write(tmp_path, {"deploy/a.yml": user("a"), "deploy/b.yml": user("$WHO-$WHERE"), "deploy/.env": "WHO=x\nWHERE=beside",
+                     ".env": "COMPOSE_FILE=deploy/a.yml:deploy/b.yml\nWHO=here"})
+    assert "user: here-beside\n" in config(tmp_path)
+    assert "user: a\n" in config(tmp_path, COMPOSE_FILE="compose.yml;deploy/a.yml", COMPOSE_PATH_SEPARATOR=";")
+    assert "user: compose.yaml\n" in config(tmp_path, "-c", "compose.yaml")
+    assert "specify a Compose file" in config(tmp_path, MESH_STACK_ISOLATED="1")
+
+
+@dataclass
+class Project:
+    lab: Lab
+    folder: Path
+
+    def deploy(self, *flags: str, rc: int = 0, **env: str) -> str:
+        p = subprocess.run([MESHCTL, "-H", f"unix://{self.lab.sock(1)}", "stack", "deploy", "-q", "--resolve-image", "never", *flags, "st"],
+                           cwd=self.folder, env=env, capture_output=True, text=True, timeout=60)
+        assert p.returncode == rc, p.stdout + p.stderr
+        return p.stdout + p.stderr
+
+    def task(self, service: str = "a") -> Any:
+        return self.lab.get(1, f"/services/st_{service}")["Spec"]["TaskTemplate"]
+
+    def env(self) -> Any:
+        return self.task()["ContainerSpec"]["Env"]
+
+
+@pytest.fixture
+def project(lab: Lab, tmp_path: Path) -> Iterator[Project]:
+    yield Project(lab, tmp_path)
+    lab.meshctl(1, "stack", "rm", "st", timeout=150)
+
+
+def test_version_3_passes_over_no_dotenv_unasked(project: Project) -> None:
+    write(project.folder, {"compose.yaml": f"version: '3.8'\nservices: {{a: {{{IDLE}, environment: ['P=${{P:-changeme}}']}}}}", ".env": "P=hush"})
+    said = project.deploy(rc=1)
+    assert "--env-file .env" in said and "--env-file /dev/null" in said and "hush" not in said
+    project.deploy("--env-file", "/dev/null")
+    assert "using --env-file /dev/null" in project.deploy() and project.env() == ["P=changeme"]
+    project.deploy("--env-file", ".env")
+    assert project.env() == ["P=hush"] and "RestartPolicy" not in project.task()
+
+
+def test_a_stack_that_runs_is_asked_once(project: Project) -> None:
+    lab, text = project.lab, f"services: {{a: {{{BOX}, env_file: a.env, environment: ['P=${{P:-changeme}}']}}}}"
+    write(project.folder, {"compose.yaml": "version: '3.8'\n" + text, "a.env": 'Q="quoted"'})
+    project.deploy()
+    write(project.folder, {"compose.yaml": text, ".env": "P=hush"})
+    before = project.task()
+    for flags in "", "--dry-run":
+        said = project.deploy(*flags.split(), rc=1)
+        assert all(part in said for part in ("of Env.P", "of Env.Q", "after exit status 0", "--read-as swarm", "--read-as compose")), said
+        assert "hush" not in said and "quoted" not in said
+    project.deploy("--read-as", "swarm")
+    assert "using --read-as swarm" in project.deploy() and project.task() == before
+
+    project.deploy("--read-as", "compose")
+    assert project.env() == ["P=hush", "Q=quoted"] and project.task()["RestartPolicy"]["Condition"] == "on-failure"
+    opened = lab.meshctl(1, "stack", "file", "--format", "json", "st").stdout
+    assert json.loads(opened)["Differences"] == []
+    lab.meshctl(1, "stack", "edit", "--overwrite", "st", stdin=opened.replace("0s", "1s"))
+    assert project.env() == ["P=hush", "Q=quoted"]
+    write(project.folder, {".env": "P=next"})
+    project.deploy()
+    assert project.env() == ["P=next", "Q=quoted"]
+
+
+def test_a_followed_stack_is_asked_too(project: Project) -> None:
+    lab, repo = project.lab, Repository(project.folder)
+    text = f"services: {{a: {{{BOX}, deploy: {{replicas: 0}}, environment: ['P=${{P:-changeme}}']}}}}"
+    repo.push({"compose.yaml": text, ".env": "P=hush"})
+    lab.docker(1, "stack", "deploy", "-c", str(repo.work / "compose.yaml"), "st")
+    assert "stack follow --env MESH_READ_AS=compose st" in lab.meshctl(1, "stack", "follow", str(repo.bare), "st", rc=1).stderr
+    assert "hush" not in json.dumps(lab.get(1, "/_mesh/follows/st")) and project.env() == ["P=changeme"]
+    lab.meshctl(1, "stack", "follow", "--env", "MESH_READ_AS=compose", "st")
+    assert project.env() == ["P=hush"]
+
+
+def test_a_stack_remembers_its_inputs(project: Project) -> None:
+    write(project.folder, {"compose.yaml": f"services: {{a: {{{IDLE}, environment: {{PAY: test, TAG: '${{TAG:-1}}'}}}}, b: {{{IDLE}, profiles: [more]}}}}",
+                           "compose.override.yaml": "services: {a: {environment: {PAY: development}}}",
+                           "prod.yaml": "services: {a: {environment: {PAY: live}}}"})
+    project.deploy("-c", "compose.yaml", "-c", "prod.yaml", "--profile", "more", TAG="2")
+    for flags in "-c compose.yaml", "":
+        said = project.deploy("--prune", *flags.split())
+        assert said.count("is up to date") == 2 and all(part in said for part in ("-c prod.yaml", "--profile more", "--forget TAG")), said
+    assert "prod.yaml, which this deploy leaves out" in project.deploy("-c", "compose.yaml", "-c", "compose.override.yaml", rc=1)
+    (project.folder / "prod.yaml").unlink()
+    assert "prod.yaml, which is missing" in project.deploy(rc=1)
+    assert project.env() == ["PAY=live", "TAG=2"]
+
+    assert "Removing service st_b" in project.deploy("--forget", "prod.yaml", "--forget", "TAG", "--profile", "", "--prune")
+    assert "note:" not in project.deploy("-c", "compose.yaml") and project.env() == ["PAY=test", "TAG=1"]
+
+
+def test_a_seed_runs_once_and_a_job_when_asked(project: Project) -> None:
+    def states(service: str) -> list[str]:
+        return [t["Status"]["State"] for t in lab.tasks(service)]
+
+    lab = project.lab
+    write(project.folder, {"compose.yaml": f"""
+services: {{seed: {{{BOX}, command: "true"}}}}
+jobs:
+  wipe: {{{BOX}, command: "true", triggers: {{manual: true}}}}
+  report: {{{BOX}, command: "true", triggers: {{schedule: ["0 3 29 2 *"]}}}}
+"""})
+    project.deploy()
+    wait_for(lambda: states("st_seed") == ["complete"], what="the end of the seed")
+    wait_for(lambda: lab.get(1, "/services/st_report")["JobStatus"].get("NextExecution"), what="the time of the report")
+    assert states("st_wipe") == [] and "by hand" in lab.meshctl(1, "why", "st_wipe").stdout
+    lab.meshctl(1, "service", "update", "-q", "--env-add", "A=1", "st_wipe")
+    assert states("st_wipe") == []
+    lab.meshctl(1, "service", "update", "-q", "--force", "st_wipe")
+    assert states("st_wipe") == states("st_seed") == ["complete"]
+
+
+def test_a_service_can_do_without_its_short_name(project: Project) -> None:
+    lab = project.lab
+    write(project.folder, {"compose.yaml": f"services: {{app: {{{BOX}, networks: {{default: {{aliases: [www], use_service_name_alias: false}}}}}}}}"})
+    project.deploy()
+    task = lab.wait_running("st_app", 1)[0]
+    wait_for(lambda: lab.exec(task, "wget", "-qO-", "http://www:8000/", rc=None).returncode == 0, what="the alias")
+    assert "bad address" in lab.exec(task, "wget", "-qO-", "http://app:8000/", rc=1).stderr
