@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/spec/short_rules.h"
 #include "cli/core/api.h"
 #include "cli/observe/policy.h"
 #include "cli/core/show.h"
@@ -16,6 +17,7 @@ struct proposal {
 	const json_t *service, *calls;
 	const char *name;
 	bool to;
+	const json_t *services; /* These are all of the cluster. */
 };
 
 /* The name goes into a command without quotes. */
@@ -166,6 +168,20 @@ static void put_value(json_t *peers, struct buf *out)
 		buf_puts(out, "none");
 }
 
+static void put_short_value(const struct proposal *p, const char *stack, json_t *peers, struct buf *out)
+{
+	CLEAN_STRS struct str_list own = { 0 };
+	CLEAN_BUF struct buf value = { 0 };
+
+	EACH(other, p->services)
+		if (streq(label(other, "com.docker.stack.namespace"), stack))
+			strs_add(&own, js(other, "Spec.Name"));
+	put_value(peers, &value);
+
+	CLEAN_FREE char *rules = short_rules(buf_str(&value), stack, &own);
+	buf_puts(out, rules);
+}
+
 /* The lines are comments, so that the output stays a script. */
 static void put_file_lines(const struct proposal *p, json_t *peers, struct buf *out)
 {
@@ -175,7 +191,7 @@ static void put_file_lines(const struct proposal *p, json_t *peers, struct buf *
 	size_t n = starts_with(p->name, stack) && p->name[strlen(stack)] == '_' ? strlen(stack) + 1 : 0;
 	buf_printf(out, "# In the file of stack %s, whose next deploy undoes the command:\n", stack);
 	buf_printf(out, "#   %s:\n#     deploy:\n#       labels:\n#         %s: \"", p->name + n, label_of(p->to));
-	put_value(peers, out);
+	put_short_value(p, stack, peers, out);
 	buf_puts(out, "\"\n");
 }
 
@@ -205,7 +221,7 @@ void policy_propose(const json_t *services, const json_t *calls, const struct st
 	const json_t *s;
 	size_t i;
 	json_array_foreach(services, i, s) {
-		struct proposal p = { s, calls, js(s, "Spec.Name"), false };
+		struct proposal p = { s, calls, js(s, "Spec.Name"), false, services };
 		if (named->n && !strs_has(named, p.name))
 			continue;
 		propose(&p, named->n, out);

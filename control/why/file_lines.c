@@ -4,6 +4,7 @@
 #include <ctype.h>
 
 #include "base/spec/label_places.h"
+#include "base/spec/short_rules.h"
 #include "control/model/labels/advice.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/network.h"
@@ -240,9 +241,28 @@ static void put_name(struct edit *e, const struct flag *flag, const char *name, 
 	}
 }
 
+static bool is_policy(const struct flag *flag, const char *pair)
+{
+	return streq(flag->path, "deploy.labels") &&
+	       (starts_with(pair, MD_LABEL_ALLOW_FROM "=") || starts_with(pair, MD_LABEL_ALLOW_TO "="));
+}
+
+static void put_rules(const struct edit *e, const char *value, struct buf *out)
+{
+	CLEAN_STRS struct str_list own = { 0 };
+
+	STORE_EACH(e->s, STORE_SERVICE, struct md_service, other)
+		if (streq(smap_get(&other->spec.labels, MD_LABEL_STACK), e->stack))
+			strs_add(&own, other->spec.name);
+
+	CLEAN_FREE char *rules = short_rules(value, e->stack, &own);
+	put_text(out, rules);
+}
+
 static void put_line(struct edit *e, const struct flag *flag, const char *key, const char *value, struct buf *out)
 {
 	const char *equals = strchr(value, '=');
+	bool has_rules = is_policy(flag, value);
 
 	if (flag->form == PAIR) {
 		buf_printf(out, "%s\n%.*s: ", key, (int)strcspn(value, "="), value);
@@ -257,6 +277,8 @@ static void put_line(struct edit *e, const struct flag *flag, const char *key, c
 		buf_puts(out, value);
 	else if (flag->form == ITEM && equals && (flag->section || streq(key, "ports")))
 		put_members(e, flag, value, out);
+	else if (has_rules)
+		put_rules(e, value, out);
 	else
 		put_name(e, flag, value, out);
 }

@@ -78,6 +78,22 @@ static void what_was_seen_is_allowed(void **)
 	expect("alone", false, "# alone can have no rules: it is on no network of the cluster\n");
 }
 
+static void a_stack_file_gets_short_names(void **)
+{
+	JSON_CLEAN s = json_of("[{'Spec':{'Name':'s_db','Labels':{'com.docker.stack.namespace':'s'},"
+	                       "'TaskTemplate':{'Networks':[{}]}}},"
+	                       "{'Spec':{'Name':'s_web','Labels':{'com.docker.stack.namespace':'s'}}},"
+	                       "{'Spec':{'Name':'s_outside','Labels':{'com.docker.stack.namespace':'s'}}},"
+	                       "{'Spec':{'Name':'s_2_web','Labels':{'com.docker.stack.namespace':'s_2'}}}]");
+	JSON_CLEAN c = json_of("[{'From':'s_web','To':'s_db','Port':1},{'From':'s_2_web','To':'s_db','Port':1},"
+	                       "{'From':'s_outside','To':'s_db','Port':1}]");
+	CLEAN_BUF struct buf out = { 0 };
+
+	policy_propose(s, c, &(struct str_list){ 0 }, false, &out);
+	assert_non_null(strstr(buf_str(&out), "mesh.allow.from: \"s_2_web:1,s_outside:1,web:1\"\n"));
+	assert_non_null(strstr(buf_str(&out), UPDATE "from=s_2_web:1,s_outside:1,s_web:1 s_db\n"));
+}
+
 static void expect_for_seen(const char *answer, const char *want)
 {
 	JSON_CLEAN s = json_of(services);
@@ -123,6 +139,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(what_was_seen_is_allowed),
+		cmocka_unit_test(a_stack_file_gets_short_names),
 		cmocka_unit_test(hosts_are_proposed_by_name),
 		cmocka_unit_test(too_many_hosts_become_outside),
 	};
