@@ -34,6 +34,7 @@ static char *build_url(const json_t *build, const char *file, bool quiet)
 	};
 	static const char *const objects[][2] = { { "args", "buildargs" },
 		                                  { "labels", "labels" },
+		                                  { "aliases", "meshAliases" },
 		                                  { "cache_from", "cachefrom" },
 		                                  { "ulimits_list", "ulimits" } };
 	static const char *const switches[][2] = {

@@ -5,7 +5,12 @@
  */
 #include <stdio.h>
 
+#include "cli/compose/compose.h"
+#include "cli/core/api.h"
 #include "cli/image/build.h"
+#include "cli/stack/images/build_names.h"
+#include "cli/stack/images/names.h"
+#include "cli/stack/release/objects.h"
 #include "cli/stack/stack.h"
 
 static int open_context(struct build_context *x, const json_t *build, struct mesh_err *err)
@@ -22,22 +27,63 @@ static int open_context(struct build_context *x, const json_t *build, struct mes
 	return build_context_open(x, dir, file, *text ? text : NULL, err);
 }
 
-/* Stores the image's id in the service, because another build may move its tag at any moment. */
-static int build_one(struct cli *c, json_t *service, struct mesh_err *err)
+/* A Dockerfile that names the image of another service gets the stack's build of it, if the node has one. */
+static json_t *aliases_for(struct cli *c, const json_t *plan, const json_t *service)
 {
-	const json_t *build = jo(service, "build");
+	json_t *aliases = json_object();
+
+	EACH(other, jo(plan, "services")) {
+		const char *image = js(other, "build.image");
+		if (!*image || jb(other, "build.only") || image_names_equal(image, js(service, "build.image")))
+			continue;
+
+		CLEAN_FREE char *name = images_own_name(plan, other);
+		JSON_CLEAN found = NULL;
+		if (api_get(c, &found, NULL, "/images/%s/json", name))
+			continue;
+		json_object_set_new(aliases, image, json_string(name));
+		EACH(tag, jo(other, "build.tags"))
+			json_object_set_new(aliases, js(tag, ""), json_string(name));
+	}
+	return aliases;
+}
+
+/* Docker's engine cannot pin an image by its id, so a build keeps the file's name there. */
+static int use_own_names(struct cli *c, const json_t *plan, const json_t *service, json_t *build, struct mesh_err *err)
+{
+	CLEAN_FREE char *stack = url_dup(js(json_object_get(jo(service, "body.Labels"), STACK_LABEL), ""));
+	JSON_CLEAN about = NULL;
+	int rc = api_get(c, &about, err, "/_mesh/stacks/%s", stack);
+
+	if (rc)
+		return stack_route_missing(c, rc) ? 0 : rc;
+
+	CLEAN_FREE char *name = images_own_name(plan, service);
+	if (!jb(build, "only"))
+		jset(build, "image", json_string(name));
+	if (!jb(build, "pull"))
+		jset(build, "aliases", aliases_for(c, plan, service));
+	return 0;
+}
+
+/* Stores the image's id in the service, because another build may move its tag at any moment. */
+static int build_one(struct cli *c, const json_t *plan, json_t *service, struct mesh_err *err)
+{
+	JSON_CLEAN build = json_copy(jo(service, "build"));
 	CLEAN_FREE char *id = NULL;
 	struct build_context x;
-	int rc = open_context(&x, build, err);
+	int rc = use_own_names(c, plan, service, build, err);
 
+	if (!rc)
+		rc = open_context(&x, build, err);
 	if (!rc) {
-		printf("Building image %s\n", js(build, "image"));
+		printf("Building image %s\n", js(service, "build.image"));
 		fflush(stdout);
 		rc = build_send(c, build, &x, &id, err);
 	}
 	if (id)
 		jset(service, "image_id", json_string(id));
-	return rc < 0 ? mesh_wrap(err, rc, "cannot build image %s", js(build, "image")) : 0;
+	return rc < 0 ? mesh_wrap(err, rc, "cannot build image %s", js(service, "build.image")) : 0;
 }
 
 /* The output of --format is for programs. */
@@ -78,7 +124,7 @@ int stack_build(struct cli *c, json_t *plan, struct mesh_err *err)
 			rc = not_built(one, place, err);
 		else if (!done && flag_known(c, "dry-run") && flag_bool(c, "dry-run"))
 			tell_dry_run(c, build);
-		else if (!done && (rc = build_one(c, one, err)))
+		else if (!done && (rc = build_one(c, plan, one, err)))
 			rc = mesh_wrap(err, rc, "%s: %s", place, key);
 	}
 	return rc;

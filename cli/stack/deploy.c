@@ -5,6 +5,8 @@
 #include "cli/core/api.h"
 #include "cli/stack/files.h"
 #include "cli/stack/meaning.h"
+#include "cli/stack/images/from.h"
+#include "cli/stack/release/objects.h"
 #include "cli/stack/release/release.h"
 #include "cli/stack/remembered.h"
 #include "cli/stack/ship/local.h"
@@ -29,7 +31,14 @@ static int check_flags(struct cli *c, struct mesh_err *err)
 
 	if (strcmp(mode, "always") && strcmp(mode, "changed") && strcmp(mode, "never"))
 		return mesh_fail(err, MESH_E_INVALID, "Invalid option %s for flag --resolve-image", mode);
-	return 0;
+	if (!flag_given(c, "images-from"))
+		return 0;
+
+	if (flag_bool(c, "build"))
+		return mesh_fail(err, MESH_E_USAGE, "--images-from builds nothing: leave out --build");
+	if (streq(flag_str(c, "images-from"), c->args[0]))
+		return mesh_fail(err, MESH_E_USAGE, "--images-from needs another stack than the one to deploy");
+	return stack_name_check(flag_str(c, "images-from"), err);
 }
 
 static int load_files(struct cli *c, struct remembered *flags, struct stack_files *in, struct mesh_err *err)
@@ -61,6 +70,7 @@ static int run_deploy(struct cli *c, struct mesh_err *err)
 	struct release_request r = { .stack = c->args[0],
 		                     .commit = flag_str(c, "commit"),
 		                     .resolve_image = flag_str(c, "resolve-image"),
+		                     .images_from = flag_given(c, "images-from") ? flag_str(c, "images-from") : NULL,
 		                     .prune = flag_bool(c, "prune"),
 		                     .built = flag_bool(c, "build"),
 		                     .with_registry_auth = flag_bool(c, "with-registry-auth") };
@@ -87,7 +97,7 @@ static int run_deploy(struct cli *c, struct mesh_err *err)
 	if (!rc)
 		rc = check_manager(c, err);
 	if (!rc)
-		rc = stack_build(c, r.plan, err);
+		rc = r.images_from ? images_from_take(c, &r, err) : stack_build(c, r.plan, err);
 	pack_fill_plan(&local.pack, r.stack, r.plan);
 	r.source = in.source;
 	if (!rc)
@@ -106,6 +116,7 @@ static const struct flag deploy_flags[] = {
 	  "Exit immediately instead of waiting for the stack services to converge" },
 	{ "forget", 0, F_LIST, "strings", NULL, "Go on without this file or variable of the last release" },
 	RELEASE_FLAGS,
+	{ "images-from", 0, F_STR, NULL, NULL, "Deploy exactly the images that run in this other stack", "stack" },
 	{ "prune", 0, F_BOOL, NULL, NULL, "Prune services that are no longer referenced" },
 	{ "resolve-image", 0, F_STR, NULL, "always",
 	  "Query the registry to resolve image digest and supported platforms", "always changed never" },
@@ -131,5 +142,6 @@ const struct command stack_deploy_command = {
 	.comp = "stack",
 	.example = "  meshctl stack deploy shop\n"
 		   "  meshctl stack deploy -c shop.yml --dry-run shop\n"
+		   "  meshctl stack deploy -c shop.yml --images-from staging shop\n"
 		   "  meshctl stack deploy -c shop.yml -c production.yml --prune shop",
 };

@@ -56,6 +56,8 @@ static void describe(json_t *release)
 
 	if (ji(release, "RollbackOf"))
 		buf_printf(&text, "back to %lld", (long long)ji(release, "RollbackOf"));
+	if (*js(release, "ImagesFrom"))
+		buf_printf(&text, "images from %s", js(release, "ImagesFrom"));
 	put_action(&text, release, "create", "creates");
 	put_action(&text, release, "update", jb(release, "OnlyScales") ? "scales" : "updates");
 	put_action(&text, release, "remove", "removes");

@@ -5,6 +5,7 @@
 
 #include "base/spec/changes.h"
 #include "base/spec/secret_labels.h"
+#include "cli/stack/images/build_names.h"
 #include "cli/stack/release/steps.h"
 
 #define CONTAINER "TaskTemplate.ContainerSpec."
@@ -15,6 +16,8 @@
 
 bool merge_is_pinned(const char *image, const char *named)
 {
+	if (!strchr(named, '@') && build_name_is_of(image, named))
+		return true;
 	if (strncmp(image, named, strlen(named)))
 		return false;
 	const char *rest = image + strlen(named);

@@ -23,6 +23,7 @@
 struct build {
 	struct job job;
 	struct str_list args, tags, bases; /* arguments of buildah; names of the image; images to copy to buildah */
+	struct str_map aliases;
 	char *program, *context, *file, *netns;
 	bool always, pulled;      /* pull each image, also one that is here; the last of bases was */
 	const char *for_buildkit; /* see image_build_for_buildkit */
@@ -37,6 +38,7 @@ static void fini(struct job *j)
 	strs_clear(&b->args);
 	strs_clear(&b->tags);
 	strs_clear(&b->bases);
+	smap_clear(&b->aliases);
 	free(b->program);
 	free(b->context);
 	free(b->file);
@@ -357,7 +359,7 @@ static void on_unpacked(void *arg, int code, struct buf *, struct buf *errout)
 		job_end(&b->job, rc, NULL, &err);
 		return;
 	}
-	image_build_bases(buf_str(&text), &b->args, &b->bases);
+	image_build_bases(buf_str(&text), &b->aliases, &b->args, &b->bases);
 	for (size_t i = 0; i < b->bases.n; i++)
 		job_say_as(&b->job, (struct images_line){ IMAGES_LINE_BASE }, "%s", b->bases.v[i]);
 	b->for_buildkit = image_build_for_buildkit(buf_str(&text));
@@ -398,6 +400,7 @@ void images_build(struct images *im, const struct images_build *spec, images_pro
 	b->always = spec->pull;
 	strs_add_all(&b->args, &spec->args);
 	strs_add_all(&b->tags, &spec->tags);
+	smap_set_all(&b->aliases, &spec->aliases);
 	b->job.tmp = xasprintf("%s/.tmp-build-%u", im->dir, ++im->discards);
 	CLEAN_FREE char *to = xasprintf("%s/context", b->job.tmp), *store = xasprintf("%s/.build", im->dir);
 	(void)fs_make_dirs(to, 0700, NULL); /* if it fails, mesh-layer reports the error */

@@ -98,7 +98,9 @@ struct dockerfile {
 	struct str_list given; /* names of vars that the request sets */
 	struct str_list stages;
 	struct str_list *out;
-	bool began; /* after the first FROM */
+	bool began;                    /* after the first FROM */
+	const struct str_map *aliases; /* may be NULL */
+	struct str_list contexts;      /* values for --build-context */
 };
 
 static void read_arg(struct dockerfile *d, const char *at)
@@ -115,14 +117,42 @@ static void read_arg(struct dockerfile *d, const char *at)
 		smap_set(&d->vars, name, value);
 }
 
+static const char *alias_of(const struct dockerfile *d, const char *name)
+{
+	char wanted[512], known[512];
+	if (!d->aliases || image_ref_normalize(name, wanted, NULL))
+		return NULL;
+
+	LIST_EACH(d->aliases, const struct str_pair, alias)
+		if (!image_ref_normalize(alias->key, known, NULL) && streq(known, wanted))
+			return alias->value;
+	return NULL;
+}
+
+static void add_context(struct dockerfile *d, const char *name, size_t n, const char *image)
+{
+	CLEAN_FREE char *context = xasprintf("%.*s=docker-image://%s", (int)n, name, image);
+	if (d->contexts.n < 2 * BASES_MAX)
+		strs_add_once(&d->contexts, context);
+}
+
 static void take_image(struct dockerfile *d, const char *w, size_t n)
 {
 	CLEAN_FREE char *name = expand(w, n, &d->vars);
 	bool stage = !name || !*name || streq(name, "scratch") || !name[strspn(name, "0123456789")];
 	for (size_t i = 0; i < d->stages.n && !stage; i++)
 		stage = !strcasecmp(d->stages.v[i], name);
-	if (!stage && d->out->n < BASES_MAX && !strs_has(d->out, name))
-		strs_add(d->out, name);
+	if (stage)
+		return;
+
+	const char *alias = alias_of(d, name);
+	if (alias) {
+		/* buildah looks up the word of FROM as it is written, and that of COPY with its variables replaced. */
+		add_context(d, w, n, alias);
+		add_context(d, name, strlen(name), alias);
+	}
+	if (d->out->n < BASES_MAX)
+		strs_add_once(d->out, alias ?: name);
 }
 
 static void read_from(struct dockerfile *d, const char *at)
@@ -148,9 +178,10 @@ static void read_copy(struct dockerfile *d, const char *at)
 			take_image(d, w + 7, n - 7);
 }
 
-void image_build_bases(const char *dockerfile, const struct str_list *args, struct str_list *out)
+void image_build_bases(const char *dockerfile, const struct str_map *aliases, struct str_list *args,
+                       struct str_list *out)
 {
-	struct dockerfile d = { .out = out };
+	struct dockerfile d = { .out = out, .aliases = aliases };
 	for (size_t i = 0; i + 1 < args->n; i++) {
 		const char *eq = streq(args->v[i], "--build-arg") ? strchr(args->v[i + 1], '=') : NULL;
 		CLEAN_FREE char *name = xstrndup(args->v[i + 1], eq ? (size_t)(eq - args->v[i + 1]) : 0);
@@ -174,9 +205,14 @@ void image_build_bases(const char *dockerfile, const struct str_list *args, stru
 		}
 		skip_texts(at, &dockerfile);
 	}
+	for (size_t i = 0; i < d.contexts.n; i++) {
+		strs_add(args, "--build-context");
+		strs_add(args, d.contexts.v[i]);
+	}
 	smap_clear(&d.vars);
 	strs_clear(&d.given);
 	strs_clear(&d.stages);
+	strs_clear(&d.contexts);
 }
 
 static const char *buildkit_flag(const char *at)

@@ -176,6 +176,7 @@ struct images_build {
 	const char *file;     /* path of the Dockerfile in context */
 	struct str_list args; /* further arguments of buildah build */
 	struct str_list tags;
+	struct str_map aliases; /* the name of a base image -> the name of the image to take in its place */
 	const char *
 		netns; /* network namespace of its RUN steps, a path; NULL: the machine's; "": one with loopback only */
 	const char *auth; /* X-Registry-Config: credentials of registries; may be NULL */

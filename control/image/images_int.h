@@ -200,8 +200,12 @@ void registry_ask_digest(struct images *im, const char *ref, const char *auth, i
 void image_spares_fini(struct images *im);
 
 /* ---- dockerfile.c ---- */
-/* Appends the images that a Dockerfile names after FROM and COPY --from=. args: buildah's, whose --build-arg are known. */
-void image_build_bases(const char *dockerfile, const struct str_list *args, struct str_list *out);
+/*
+ * Appends the images that a Dockerfile names after FROM and COPY --from=. args: buildah's, whose --build-arg are known.
+ * aliases is as in struct images_build, or NULL; args gets what makes buildah use them.
+ */
+void image_build_bases(const char *dockerfile, const struct str_map *aliases, struct str_list *args,
+                       struct str_list *out);
 /* The first thing in a Dockerfile that BuildKit introduced and not every buildah knows: "--link". NULL: there is none. */
 const char *image_build_for_buildkit(const char *dockerfile);
 /* Has a step a bind mount? Buildah takes such a step from its cache, also after the mounted files have changed. */

@@ -36,7 +36,8 @@
  *     the tasks that were single when their daemon stopped, and those that follow a writer; the steps of a stack's rollback;
  *     the gains of backups that were announced; the ports that a task's image exposes, and those that have had requests;
  *     the encryption between pairs of nodes.
- * 25: the VPN and its peers; DNS records and forwarded domains; jobs with mesh.cron=@manual.
+ * 25: the VPN and its peers; DNS records and forwarded domains; jobs with mesh.cron=@manual;
+ *     where the images of a release come from.
  */
 #include "control/migrate/conversions.h"
 #include "control/model/objects/cluster.h"

@@ -103,7 +103,7 @@ def test_push_and_pull_move_what_is_missing(lab, made, registry, tmp_path):
         stack = f"services: {{a: {{image: 'made:stack', build: {{context: '{tmp_path}', dockerfile_inline: 'FROM {name}'}}, deploy: {{replicas: 0}}}}}}"
         assert "1: Pulling from made/app" in lab.meshctl(1, "stack", "deploy", "--build", "-c", "-", "b", stdin=stack).stdout
         lab.meshctl(1, "stack", "rm", "b")
-        lab.docker(1, "rmi", "-f", name)
+        lab.docker(1, "rmi", "-f", name, "localhost/b/made:stack")
 
 
 def test_build_from_a_dockerfile(lab, made, tmp_path):

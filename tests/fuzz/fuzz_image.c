@@ -51,7 +51,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 	json_decref(gojson_tree((const char *)data, n, GO_OF(GO_STRUCT, body_container)));
 	manifests((const char *)data, n);
 	members((const char *)data, n);
-	image_build_bases(text, &(struct str_list){ 0 }, &bases);
+	CLEAN_SMAP struct str_map aliases = { 0 };
+	CLEAN_STRS struct str_list build_args = { 0 };
+	smap_set(&aliases, "a", "localhost/s/a");
+	image_build_bases(text, &aliases, &build_args, &bases);
 	(void)image_build_for_buildkit(text);
 	(void)image_build_binds(text);
 	(void)image_build_cpp_directive(text);

@@ -136,6 +136,8 @@ static int send_release(struct steps *s, const char *version, json_t **answer, s
 
 	json_object_set_new(body, "Author", json_string(author()));
 	json_object_set_new(body, "Commit", json_string(r->commit));
+	json_object_set_new(body, "ImagesFrom", json_string(r->images_from));
+	json_object_set_new(body, "OwnBuilds", json_true());
 	return (contents_size(s) > CONTENTS_MAX ? post_large : post)(s, body, r->dry_run || s->errors.n, answer, err);
 }
 

@@ -4,6 +4,8 @@
 #include "cli/compose/compose.h"
 #include "cli/core/registry.h"
 #include "cli/service/service.h"
+#include "cli/stack/images/names.h"
+#include "cli/stack/images/own.h"
 #include "cli/stack/release/adopted.h"
 #include "cli/stack/release/networks.h"
 #include "cli/stack/release/same.h"
@@ -63,8 +65,9 @@ static const char *way_out(const struct release_request *r)
 	return "Try again when it does, or keep the images that run with --resolve-image never";
 }
 
-/* A registry that does not answer never changes what runs. */
-static int take_pin(struct steps *s, json_t *spec, const json_t *old, const json_t *pin, struct mesh_err *err)
+/* A registry that does not answer never changes what runs. own is a spec with the stack's build of that name, or NULL. */
+static int take_pin(struct steps *s, json_t *spec, const json_t *old, const json_t *pin, const json_t *own,
+                    struct mesh_err *err)
 {
 	CLEAN_FREE char *pinned = xasprintf("%s@", js(pin, IMAGE));
 	const json_t *running = jo(old, "Spec");
@@ -80,7 +83,10 @@ static int take_pin(struct steps *s, json_t *spec, const json_t *old, const json
 			"nothing was changed, because the registry did not say which image %s is now: %.300s. %s",
 			js(pin, IMAGE), js(pin, "Error"), way_out(s->r));
 
-	bool stays = failed && (starts_with(js(running, IMAGE), pinned) || streq(js(running, IMAGE), js(spec, IMAGE)));
+	if (own)
+		running = own;
+	bool stays = failed &&
+	             (own || starts_with(js(running, IMAGE), pinned) || streq(js(running, IMAGE), js(spec, IMAGE)));
 	CLEAN_FREE char *warning =
 		xasprintf("warning: image %s could not be resolved, so %s: %s", js(pin, IMAGE),
 	                  stays ? "its services keep the one that they had" : "each node looks for it by itself",
@@ -127,30 +133,67 @@ static void take_local(struct steps *s, const json_t *one, json_t *spec, const j
 		             image, image);
 }
 
+static bool image_has_changed(const struct steps *s, const char *image, const json_t *running)
+{
+	return !streq(image, s->r->edit ? js(running, IMAGE) : images_named_in_file(running));
+}
+
+/* Gives the service what the name in its file means now. */
+static int resolve_name(struct steps *s, json_t *pins, const json_t *one, json_t *spec, const json_t *old,
+                        const char *auth, struct mesh_err *err)
+{
+	const json_t *running = jo(old, "Spec");
+	const char *mode = s->r->resolve_image, *image = js(one, "body." IMAGE);
+	bool changed = image_has_changed(s, image, running);
+	bool built = s->r->built && images_builder(s->r->plan, one); /* by Docker's engine */
+
+	if (jb(one, "never_pull") && (changed || !s->r->edit)) {
+		take_local(s, one, spec, changed ? NULL : running);
+		return 0;
+	}
+	if (!built && !streq(mode, "always") && !(streq(mode, "changed") && changed)) {
+		if (!changed)
+			take_image(spec, running, false);
+		return 0;
+	}
+
+	/* A file without build may name what the stack has built, or has taken from another. */
+	const json_t *pin = ask_registry(s->c, pins, image, auth);
+	const json_t *own = NULL;
+	int rc = jo(pin, "Error") ? own_released(s, one, &own, err) : 0;
+	if (rc)
+		return rc;
+	return take_pin(s, spec, old, pin, own, err);
+}
+
 static int choose_image(struct steps *s, json_t *pins, const json_t *one, json_t *spec, const json_t *old,
                         const char *auth, struct mesh_err *err)
 {
 	const json_t *running = jo(old, "Spec");
-	const char *mode = s->r->resolve_image, *image = js(spec, IMAGE);
-	const json_t *before =
-		s->r->edit ? jo(running, IMAGE) : json_object_get(jo(running, "Labels"), STACK_IMAGE_LABEL);
-	bool changed = !streq(image, json_string_value(before));
-	/* Nodes may still have an earlier image with the name of one that was built, so its digest is needed. */
-	const json_t *built = !s->r->built          ? NULL
-	                      : jo(one, "image_id") ? one
-	                                            : list_find(jo(s->r->plan, "services"), "build.image", image);
+	const json_t *builder = images_builder(s->r->plan, one);
+	const char *image = js(one, "body." IMAGE);
+	bool taken = false;
 
-	if (strchr(image, '@') || s->r->rollback_of || take_built(s, spec, js(built, "image_id")))
+	if (strchr(image, '@') || s->r->rollback_of)
 		return 0;
-	if (built && s->r->dry_run)
-		take_image(spec, changed ? jo(one, "body") : running, false);
-	else if (jb(one, "never_pull") && (changed || !s->r->edit))
-		take_local(s, one, spec, changed ? NULL : running);
-	else if (built || streq(mode, "always") || (streq(mode, "changed") && changed))
-		return take_pin(s, spec, old, ask_registry(s->c, pins, image, auth), err);
-	else if (!changed)
-		take_image(spec, running, false);
-	return 0;
+	if (builder && s->r->built && s->r->dry_run) {
+		take_image(spec, image_has_changed(s, image, running) ? jo(one, "body") : running, false);
+		return 0;
+	}
+
+	if (builder && s->r->built && s->of_meshd) {
+		if (!*js(builder, "image_id") || !own_pin(s, one, spec, running, js(builder, "image_id")))
+			steps_refuse(s, "service", js(one, "key"), "the node has lost the build of %s: deploy again",
+			             image);
+		return 0;
+	}
+
+	if (builder && s->of_meshd) {
+		int rc = own_take_earlier(s, one, spec, running, &taken, err);
+		if (rc || taken)
+			return rc;
+	}
+	return resolve_name(s, pins, one, spec, old, auth, err);
 }
 
 /* ---- steps ---- */
@@ -191,6 +234,8 @@ static int plan_one(struct steps *s, json_t *pins, const json_t *one, struct mes
 		rc = versions_resolve(s, js(one, "key"), spec, err);
 	if (!rc)
 		rc = choose_image(s, pins, one, spec, old, auth, err);
+	if (!rc)
+		rc = own_check(s, one, spec, jo(old, "Spec"), err);
 	if (rc)
 		return rc;
 	adopted_keep(spec, jo(old, "Spec"));

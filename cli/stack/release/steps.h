@@ -13,7 +13,7 @@ struct steps {
 	const struct release_request *r;
 	json_t *list;     /* [{"Kind","Name","Action","Key","Spec","After","RegistryAuth"}], as the API takes them */
 	json_t *services; /* of the stack, as the API shows them */
-	json_t *found;    /* "secrets/NAME" -> the object, or null */
+	json_t *found;    /* "secrets/NAME", or a path of the API -> the object, or null */
 	json_t *versions; /* "secrets/NAME" of the plan -> the name of its version */
 	int64_t newest;   /* the number of the release before this one */
 	bool of_meshd;    /* the daemon has our routes */

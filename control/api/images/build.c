@@ -137,6 +137,31 @@ static int add_pairs(struct req *r, const char *key, const char *flag, struct st
 	return 0;
 }
 
+/* meshAliases: {"base:1": "localhost/shop/base:1"} */
+static int read_aliases(struct req *r, struct str_map *out, struct mesh_err *err)
+{
+	constexpr size_t ALIASES_MAX = 1000;
+	const char *text = req_query(r, "meshAliases");
+	const char *name;
+	json_t *value;
+	char normal[512];
+
+	if (!text)
+		return 0;
+	json_auto_t *all = json_loads(text, 0, NULL);
+	if (!json_is_object(all) || json_object_size(all) > ALIASES_MAX)
+		return mesh_fail(err, MESH_E_INVALID, "meshAliases is not a JSON object of at most %zu names",
+		                 ALIASES_MAX);
+
+	json_object_foreach(all, name, value) {
+		int rc = image_ref_normalize(json_string_value(value) ?: "", normal, err);
+		if (rc)
+			return mesh_wrap(err, rc, "meshAliases");
+		smap_set(out, name, json_string_value(value));
+	}
+	return 0;
+}
+
 static void add_texts(struct req *r, struct str_list *args)
 {
 	static const struct {
@@ -329,6 +354,8 @@ void api_build(struct req *r)
 	if (!rc)
 		rc = add_pairs(r, "labels", "--label", &spec.args, &err);
 	if (!rc)
+		rc = read_aliases(r, &spec.aliases, &err);
+	if (!rc)
 		rc = refuse_limits(r, &err);
 	if (!rc)
 		rc = add_ulimits(r, &spec.args, &err);
@@ -364,4 +391,5 @@ void api_build(struct req *r)
 	}
 	strs_clear(&spec.args);
 	strs_clear(&spec.tags);
+	smap_clear(&spec.aliases);
 }

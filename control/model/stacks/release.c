@@ -46,6 +46,8 @@ SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(12, BOOL, "HasSource", has_source, SCH_ALWAYS),
        SF(13, BOOL, "OnlyScales", only_scales, 0),
        SF(15, BOOL, "Unchanged", unchanged, 0),
+       SF(16, STR, "ImagesFrom", images_from, SCH_SINCE(25)),
+       SF(17, BOOL, "OwnBuilds", own_builds, SCH_SINCE(25)),
        SF_LIST(14, "Services", steps, md_release_step, SCH_ALWAYS));
 #undef T
 

@@ -51,6 +51,8 @@ struct md_release {
 	uint64_t number;
 	char *author, *commit;
 	uint64_t rollback_of; /* a number, or 0 */
+	char *images_from;    /* the stack whose images it has taken, or NULL */
+	bool own_builds;      /* its client gives builds names of the stack's own, and not those of the file */
 	enum md_release_state state;
 	char *message;
 	int64_t ended_at;

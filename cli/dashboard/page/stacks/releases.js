@@ -10,7 +10,7 @@ import { preview } from './steps.js';
 
 /**
  * @typedef {{Name: string, Action: string, State: string, Message: string}} Rollout
- * @typedef {{Number: number, CreatedAt: string, Author: string, Commit: string, RollbackOf: number, State: string, Message: string, Services?: Rollout[]}} Release
+ * @typedef {{Number: number, CreatedAt: string, Author: string, Commit: string, RollbackOf: number, ImagesFrom?: string, State: string, Message: string, Services?: Rollout[]}} Release
  * @typedef {{Name: string, Version: string, Drift: string[], Releases: Release[]}} Stack
  */
 
@@ -70,6 +70,7 @@ export const releaseNotices = ({ Drift, Releases: [newest] }) => [
 export const releaseList = ({ Name, Drift, Releases }) => Releases.length > 0 &&
 	h('ol.card.versions', { 'aria-label': 'Releases' }, Releases.map((r, i) => h('li', { key: r.Number },
 		h('div.row', null, h('b', null, `Release ${r.Number}`), badge(...STATES[r.State] ?? ['idle', r.State]),
-			r.RollbackOf > 0 && tag(`back to ${r.RollbackOf}`), r.Commit && mono(r.Commit.slice(0, 7)), quiet([time(r.CreatedAt), r.Author && ` by ${r.Author}`]),
+			r.RollbackOf > 0 && tag(`back to ${r.RollbackOf}`), r.ImagesFrom && tag(`images from ${r.ImagesFrom}`),
+			r.Commit && mono(r.Commit.slice(0, 7)), quiet([time(r.CreatedAt), r.Author && ` by ${r.Author}`]),
 			(i > 0 || Drift.length > 0) && actionButton('Return to this', () => rollBack(Name, r.Number), 'small last')),
 		details(r))));

@@ -116,6 +116,8 @@ static int check_request(const struct req *r, const json_t *body, struct mesh_er
 	    strlen(body_text(body, "Commit")) > WORD_MAX)
 		return mesh_fail(err, MESH_E_INVALID, "the stack's name, Author and Commit have at most %d bytes",
 		                 WORD_MAX);
+	if (strlen(body_text(body, "ImagesFrom")) > WORD_MAX)
+		return mesh_fail(err, MESH_E_INVALID, "ImagesFrom has at most %d bytes", WORD_MAX);
 	if (body_number(body, "Timeout") < 0 || body_number(body, "RollbackOf") < 0)
 		return mesh_fail(err, MESH_E_INVALID, "Timeout and RollbackOf cannot be negative");
 
@@ -220,6 +222,16 @@ static const char *author_of(const struct attempt *t)
 	return body_text(t->body, "Author");
 }
 
+static void read_origin_of_images(struct attempt *t)
+{
+	const char *stack = body_text(t->body, "ImagesFrom");
+	if (store_level(t->r->store) < STORE_LEVEL_PRIVATE)
+		return;
+
+	t->draft.release.images_from = *stack ? xstrdup(stack) : NULL;
+	t->draft.release.own_builds = json_is_true(json_object_get(t->body, "OwnBuilds"));
+}
+
 static void read_draft(struct attempt *t)
 {
 	t->draft.release = (struct md_release){
@@ -229,6 +241,7 @@ static void read_draft(struct attempt *t)
 		.rollback_of = (uint64_t)body_number(t->body, "RollbackOf"),
 		.timeout = body_number(t->body, "Timeout"),
 	};
+	read_origin_of_images(t);
 	t->draft.plan.source = json_dumps(json_object_get(t->body, "Source"), JSON_COMPACT);
 
 	struct step step;

@@ -190,7 +190,7 @@ static void a_dockerfile_names_its_images(void **)
 		"FROM node:${V:-7}\nRUN x --from=nothing\nCOPY --from=build a b\nCOPY --from=0 a b\nFROM scratch\n"
 		"FROM ${A:+odd}\nFROM $OPEN\nFROM BUILD\nFROM python:3\r\n";
 	struct str_list args = { 0 }, out = { 0 };
-	image_build_bases(file, &args, &out);
+	image_build_bases(file, NULL, &args, &out);
 	assert_int_equal(out.n, 3);
 	assert_string_equal(out.v[0], "python:3");
 	assert_string_equal(out.v[1], "tools:1-a");
@@ -198,10 +198,24 @@ static void a_dockerfile_names_its_images(void **)
 	strs_clear(&out);
 	strs_add(&args, "--build-arg");
 	strs_add(&args, "V=4");
-	image_build_bases(file, &args, &out);
+	image_build_bases(file, NULL, &args, &out);
 	assert_string_equal(out.v[0], "python:4");
 	strs_clear(&out);
 	strs_clear(&args);
+}
+
+static void a_base_may_have_an_alias(void **)
+{
+	CLEAN_SMAP struct str_map aliases = { 0 };
+	CLEAN_STRS struct str_list args = { 0 }, out = { 0 };
+
+	smap_set(&aliases, "base:latest", "localhost/s/base:latest");
+	image_build_bases("ARG B=base\nFROM $B\nCOPY --from=base:2 a b\n", &aliases, &args, &out);
+	assert_int_equal(out.n, 2);
+	assert_string_equal(out.v[0], "localhost/s/base:latest");
+	assert_string_equal(out.v[1], "base:2");
+	assert_int_equal(args.n, 4);
+	assert_string_equal(args.v[1], "$B=docker-image://localhost/s/base:latest");
 }
 
 static void a_dockerfile_may_be_meant_for_buildkit(void **)
@@ -228,7 +242,7 @@ static void a_command_may_have_several_lines(void **)
 		"RUN <<-EOF python3 <<\"TWO\" # <<no\nfrom os import path\n\tEOF\nfrom x\nEOF2\nTWO\r\n"
 		"RUN echo $((1<<2)) <<<x << <<never\nCOPY \\\n--from=two a b\nFROM three \\";
 	struct str_list args = { 0 }, out = { 0 };
-	image_build_bases(file, &args, &out);
+	image_build_bases(file, NULL, &args, &out);
 	assert_int_equal(out.n, 3);
 	assert_string_equal(out.v[0], "one");
 	assert_string_equal(out.v[1], "two");
@@ -269,6 +283,7 @@ int main(void)
 		cmocka_unit_test(credentials_become_an_authfile),
 		cmocka_unit_test(a_dockerfile_names_its_images),
 		cmocka_unit_test(a_command_may_have_several_lines),
+		cmocka_unit_test(a_base_may_have_an_alias),
 		cmocka_unit_test(a_dockerfile_may_be_meant_for_buildkit),
 		cmocka_unit_test(a_step_may_have_a_bind_mount),
 		cmocka_unit_test(credentials_of_several_registries),

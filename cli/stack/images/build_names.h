@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:  the names of the images that stacks build. The name in a stack file may be that of other stacks too, so a build
+ *        never gets it: stack "staging" builds "shop:1" as "localhost/staging/shop:1". Pure.
+ * Owner: results belong to the caller.
+ */
+#pragma once
+
+/* Returns the stack's own name for an image of its file, with a tag and without a digest. */
+char *build_name(const char *stack, const char *image);
+/* Is name, with a digest or without, what some stack calls its build of this image? */
+bool build_name_is_of(const char *name, const char *image);
+/* Is name, with a digest or without, one of this stack's own? */
+bool build_name_is_in(const char *name, const char *stack);
+/* Do both spell one name, as "shop" and "docker.io/library/shop:latest" do? Digests do not count. */
+bool image_names_equal(const char *a, const char *b);
