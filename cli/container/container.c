@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/core/buf.h"
+#include "cli/container/targets.h"
 #include "cli/core/poller.h"
 #include "cli/core/terminal.h"
 #include "cli/core/api.h"
@@ -145,18 +146,21 @@ static void put_stream(void *, int stream, const uint8_t *p, size_t n)
 	terminal_raw(out, p, n);
 }
 
-/* Runs "service logs" with the same flags. */
-static int logs_of_service(struct cli *c, struct mesh_err *err)
+/* Runs "service logs" or "stack logs" with the same flags. */
+static int logs_of_kind(struct cli *c, const char *kind, struct mesh_err *err)
 {
 	struct cli inner = { .root = c->root, .host = c->host, .debug = c->debug };
 	struct str_list words = { 0 };
 	bool help;
 
+	if (streq(kind, "stack") && (flag_given(c, "until") || flag_given(c, "details")))
+		return mesh_fail(err, MESH_E_INVALID, "%s is a stack, and --until and --details take one container",
+		                 c->args[0]);
 	if (flag_given(c, "until"))
 		return mesh_fail(err, MESH_E_INVALID, "%s is a service, and --until takes one container, such as %s.1",
 		                 c->args[0], c->args[0]);
 	strs_add(&words, c->root->name);
-	strs_add(&words, "service");
+	strs_add(&words, kind);
 	strs_add(&words, "logs");
 	strs_add(&words, c->args[0]);
 	for (size_t i = 0; i < c->cmd->nflags; i++) {
@@ -184,8 +188,17 @@ static int run_logs(struct cli *c, struct mesh_err *err)
 	struct buf body = { 0 };
 	int rc = container_or_service(c, c->args[0], &info, &service, err);
 
+	bool is_stack = (!rc || rc == MESH_E_NOT_FOUND) && target_names_stack(c, c->args[0]);
+	if (is_stack && rc) {
+		*err = (struct mesh_err){ 0 };
+		return logs_of_kind(c, "stack", err);
+	}
+	if (is_stack)
+		fprintf(stderr,
+		        "note: these are the logs of the %s %s. For those of the stack: meshctl stack logs %s\n",
+		        service ? "service" : "container", c->args[0], c->args[0]);
 	if (service)
-		return logs_of_service(c, err);
+		return logs_of_kind(c, "service", err);
 	CLEAN_FREE char *name = container_path(info, c->args[0]);
 	if (!rc && flag_given(c, "since"))
 		rc = since_param(flag_str(c, "since"), since, sizeof(since), err);
@@ -459,51 +472,97 @@ static json_t *stats_row(const json_t *s, const char *asked, bool no_trunc)
 	                 net, "BlockIO", block, "PIDs", pids);
 }
 
-static int stats_once(struct cli *c, bool clear, struct mesh_err *err)
+/* Lists {"ID", "Name"} for each container. One that the user has named itself has "Asked". */
+static int stats_containers(struct cli *c, const struct target *targets, json_t *out, struct mesh_err *err)
 {
-	JSON_CLEAN rows = json_array();
-	JSON_CLEAN list = NULL;
-	struct str_list names = { 0 };
-	json_t *o;
-	size_t i;
-	int rc = 0;
+	JSON_CLEAN here = NULL;
+	int rc = c->nargs ? 0 : api_get(c, &here, err, "/containers/json?all=%d", flag_bool(c, "all"));
 
-	for (int a = 0; a < c->nargs; a++)
-		strs_add(&names, c->args[a]);
-	if (!c->nargs) {
-		rc = api_get(c, &list, err, "/containers/json?all=%d", flag_bool(c, "all"));
-		json_array_foreach(list, i, o)
-			strs_add(&names, js(o, "Id"));
+	EACH(o, here)
+		json_array_append_new(out, json_pack("{s:s,s:s}", "ID", js(o, "Id"), "Name", js(o, "Id")));
+	for (int i = 0; i < c->nargs && !rc; i++) {
+		const char *name = c->args[i];
+		JSON_CLEAN tasks = NULL;
+		if (targets[i].is_service || targets[i].is_stack)
+			rc = target_containers(c, name, targets[i], &tasks, err);
+		else
+			tasks = json_pack("[{s:o,s:o,s:b}]", "ID", json_string_nocheck(name), "Name",
+			                  json_string_nocheck(name), "Asked", 1);
+		json_array_extend(out, tasks);
 	}
-	for (i = 0; !rc && i < names.n; i++) {
-		JSON_CLEAN s = NULL;
-		CLEAN_FREE char *arg = url_dup(names.v[i]);
-		rc = api_get(c, &s, err, "/containers/%s/stats?stream=0", arg);
-		if (rc == MESH_E_NOT_FOUND && !c->nargs) {
-			rc = 0; /* it has ended since the list was made */
+	return rc;
+}
+
+/* Gives each container its "Sample". A container that has ended since it was listed has none. */
+static int stats_sample(struct cli *c, json_t *containers, struct mesh_err *err)
+{
+	EACH(one, containers) {
+		JSON_CLEAN sample = NULL;
+		CLEAN_FREE char *arg = url_dup(js(one, "ID"));
+		if (jo(one, "Fault"))
 			continue;
-		}
-		if (!rc)
-			json_array_append_new(rows, stats_row(s, names.v[i], flag_bool(c, "no-trunc")));
+
+		int rc = api_get(c, &sample, err, "/containers/%s/stats?stream=0&one-shot=1", arg);
+		if (rc && (jb(one, "Asked") || (rc != MESH_E_NOT_FOUND && rc != API_UNAVAILABLE)))
+			return rc;
+		if (rc == API_UNAVAILABLE)
+			jset(one, "Fault", json_string_nocheck(err->msg));
+
+		if (sample && jo(one, "Sample"))
+			json_object_set(sample, "precpu_stats", jo(one, "Sample.cpu_stats"));
+		jset(one, "Sample", sample ? json_incref(sample) : json_null());
+		*err = (struct mesh_err){ 0 };
 	}
-	strs_clear(&names);
-	if (rc < 0)
+	return 0;
+}
+
+/* All containers are measured over the same second. Returns 1 if a node has not answered. */
+static int stats_once(struct cli *c, const struct target *targets, bool clear, struct mesh_err *err)
+{
+	JSON_CLEAN containers = json_array();
+	JSON_CLEAN rows = json_array();
+	int rc = stats_containers(c, targets, containers, err);
+
+	if (!rc)
+		rc = stats_sample(c, containers, err);
+	if (!rc && json_array_size(containers))
+		poller_sleep(&(struct poller){ .interval_ns = NS_PER_SEC });
+	if (!rc)
+		rc = stats_sample(c, containers, err);
+	if (rc)
 		return rc;
+
+	EACH(one, containers)
+		if (json_is_object(jo(one, "Sample")))
+			json_array_append_new(rows,
+			                      stats_row(jo(one, "Sample"), js(one, "Name"), flag_bool(c, "no-trunc")));
 	if (clear)
 		terminal_control(stdout, "\033[H\033[2J");
 	rc = list_print(&stats_view, rows, flag_str(c, "format"), false, err);
 	fflush(stdout);
+
+	EACH(one, containers)
+		if (jo(one, "Fault") && rc >= 0) {
+			fprintf(stderr, "%s: %s\n", js(one, "Name"), js(one, "Fault"));
+			rc = 1;
+		}
 	return rc;
 }
 
 static int run_stats(struct cli *c, struct mesh_err *err)
 {
 	struct poller poller = { .interval_ns = NS_PER_SEC };
+	CLEAN_FREE struct target *targets = xcalloc((size_t)c->nargs + 1, sizeof(*targets));
 	bool stream = !flag_bool(c, "no-stream");
 
+	for (int i = 0; i < c->nargs; i++) {
+		int rc = target_find(c, c->args[i], &targets[i], err);
+		if (rc)
+			return rc;
+	}
 	for (;; poller_sleep(&poller)) {
-		int rc = stats_once(c, stream && isatty(1), err);
-		if (rc || !stream)
+		int rc = stats_once(c, targets, stream && isatty(1), err);
+		if (rc < 0 || !stream)
 			return rc;
 	}
 }
@@ -567,8 +626,8 @@ const struct command cmd_ps = {
 };
 const struct command cmd_logs = {
 	.name = "logs",
-	.usage = "CONTAINER|SERVICE",
-	.summary = "Fetch the logs of a container or a service",
+	.usage = "CONTAINER|SERVICE|STACK",
+	.summary = "Fetch the logs of a container, a service or a stack",
 	.more = "A service's name gives the logs of all its tasks, as 'service logs' does. On a worker it\n"
 		"stands for a task of that node.",
 	FLAGS(logs_flags),
@@ -671,13 +730,15 @@ const struct command cmd_top = {
 };
 const struct command cmd_stats = {
 	.name = "stats",
-	.usage = "[CONTAINER...]",
+	.usage = "[CONTAINER|SERVICE|STACK...]",
 	.summary = "Display resource usage of containers",
+	.more = "A service or a stack stands for its running tasks on all nodes. Ask a manager for these.",
 	FLAGS(stats_flags),
 	.run = run_stats,
 	.max = -1,
 	.comp = "container",
-	.example = "  meshctl stats --no-stream",
+	.example = "  meshctl stats --no-stream\n"
+		   "  meshctl stats shop",
 };
 
 static const struct command sub_ls = {

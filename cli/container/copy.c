@@ -11,6 +11,7 @@
 #include "base/text/base64.h"
 #include "base/core/buf.h"
 #include "base/os/io.h"
+#include "cli/container/targets.h"
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/core/show.h"
@@ -299,6 +300,56 @@ static int copy_in(struct cli *c, struct place *from, struct place *to, struct m
 	return rc;
 }
 
+/* ---- services and stacks ---- */
+
+static int refuse_several(const char *name, const json_t *tasks, struct mesh_err *err)
+{
+	constexpr size_t named_max = 8;
+	CLEAN_BUF struct buf names = { 0 };
+	size_t n = json_array_size(tasks);
+
+	for (size_t i = 0; i < n && i < named_max; i++)
+		buf_printf(&names, "%s%s", i ? ", " : "", js(json_array_get(tasks, i), "Name"));
+	return mesh_fail(err, MESH_E_CONFLICT, "%s has %zu tasks, so nothing was copied. Name one of them: %s%s", name,
+	                 n, buf_str(&names), n > named_max ? ", ..." : "");
+}
+
+/* Any replica may be read. To write only one of them would make them differ. */
+static int choose_task(struct cli *c, struct place *p, bool reads, struct mesh_err *err)
+{
+	JSON_CLEAN tasks = NULL;
+	struct target target;
+	int rc = target_find(c, p->container, &target, err);
+	if (rc || (!target.is_service && !target.is_stack))
+		return rc;
+
+	rc = target_containers(c, p->container, target, &tasks, err);
+	if (rc)
+		return rc;
+
+	size_t n = json_array_size(tasks);
+	const json_t *first = json_array_get(tasks, 0);
+	if (!n)
+		return mesh_fail(err, MESH_E_CONFLICT, "%s has no running task. To see why: meshctl why %s",
+		                 p->container, p->container);
+	if (n > 1 && (!reads || target.is_stack))
+		return refuse_several(p->container, tasks, err);
+	if (n > 1)
+		fprintf(stderr, "Using %s, one of %zu tasks.\n", js(first, "Name"), n);
+
+	str_set(&p->container, js(first, "ID"));
+	return 0;
+}
+
+static int copy(struct cli *c, struct place *from, struct place *to, struct mesh_err *err)
+{
+	bool reads = from->container;
+	int rc = choose_task(c, reads ? from : to, reads, err);
+	if (rc)
+		return rc;
+	return reads ? copy_out(c, from, to, err) : copy_in(c, from, to, err);
+}
+
 static int run_cp(struct cli *c, struct mesh_err *err)
 {
 	struct place from = place_read(c->args[0]), to = place_read(c->args[1]);
@@ -310,7 +361,7 @@ static int run_cp(struct cli *c, struct mesh_err *err)
 	else if (!*from.path || !*to.path)
 		rc = mesh_fail(err, MESH_E_USAGE, "the path in a container must not be empty");
 	else
-		rc = from.container ? copy_out(c, &from, &to, err) : copy_in(c, &from, &to, err);
+		rc = copy(c, &from, &to, err);
 	place_clear(&from);
 	place_clear(&to);
 	return rc;
@@ -327,6 +378,7 @@ const struct command cmd_cp = {
 	.usage = "CONTAINER:SRC_PATH DEST_PATH|-\n\tmeshctl cp [OPTIONS] SRC_PATH|- CONTAINER:DEST_PATH",
 	.summary = "Copy files between a container and this machine",
 	.more = "A manager also finds tasks of other nodes, by the name or id that service ps prints.\n"
+		"A service or a stack stands for its only running task. Of several replicas, the first is read.\n"
 		"\"-\" stands for a tar archive on standard output or input.",
 	FLAGS(cp_flags),
 	.run = run_cp,
