@@ -74,13 +74,18 @@ static char *take_detail(char *details, const char *key)
 static void print_source(struct logs *l, FILE *out, const char *task_id, const char *node_id, const char *service_id)
 {
 	const json_t *task = lookup(l, &l->tasks, "/tasks", task_id);
-	const json_t *service = l->no_resolve ? NULL : lookup(l, &l->services, "/services", service_id);
+	/* A task that only a release keeps has a name, and no service. */
+	const char *kept = l->no_resolve ? "" : js(task, "Name");
+	const json_t *service = l->no_resolve || *kept ? NULL : lookup(l, &l->services, "/services", service_id);
 	const json_t *node = l->no_resolve ? NULL : lookup(l, &l->nodes, "/nodes", node_id);
 	CLEAN_FREE char *id = short_id(task_id, l->no_trunc);
 	long long slot = ji(task, "Slot");
 	char number[32];
 
-	fprintf(out, "%s.", service ? js(service, "Spec.Name") : service_id);
+	if (*kept)
+		fprintf(out, "%.*s.", (int)strcspn(kept, "."), kept);
+	else
+		fprintf(out, "%s.", service ? js(service, "Spec.Name") : service_id);
 	if (slot)
 		snprintf(number, sizeof(number), "%lld", slot);
 	else
@@ -249,15 +254,16 @@ static int digits_of(long long n)
 }
 
 /* The argument is the name of a service or the id of a task. */
-static int log_target(struct cli *c, char **base, int *digits, bool *tty, struct mesh_err *err)
+static int log_target(struct logs *l, char **base, struct mesh_err *err)
 {
+	struct cli *c = l->c;
 	JSON_CLEAN o = NULL;
 	CLEAN_FREE char *arg = url_dup(c->args[0]);
 	int rc = api_get(c, &o, err, "/services/%s", arg);
 
 	if (!rc) {
-		*digits = digits_of(ji(o, "Spec.Mode.Replicated.Replicas"));
-		*tty = jb(o, "Spec.TaskTemplate.ContainerSpec.TTY");
+		l->digits = digits_of(ji(o, "Spec.Mode.Replicated.Replicas"));
+		l->tty = jb(o, "Spec.TaskTemplate.ContainerSpec.TTY");
 		*base = xasprintf("/services/%s/logs", js(o, "ID"));
 		return 0;
 	}
@@ -269,8 +275,9 @@ static int log_target(struct cli *c, char **base, int *digits, bool *tty, struct
 		                       err);
 	if (rc < 0)
 		return mesh_fail(err, rc, "asking for task %s failed", c->args[0]);
-	*digits = digits_of(ji(o, "Slot"));
-	*tty = jb(o, "Spec.ContainerSpec.TTY");
+	l->digits = digits_of(ji(o, "Slot"));
+	l->tty = jb(o, "Spec.ContainerSpec.TTY");
+	l->tasks = json_pack("[o]", json_escaped(o, false));
 	*base = xasprintf("/tasks/%s/logs", js(o, "ID"));
 	return 0;
 }
@@ -287,7 +294,7 @@ static int run_logs(struct cli *c, struct mesh_err *err)
 		          .no_trunc = flag_bool(c, "no-trunc") };
 	CLEAN_FREE char *base = NULL;
 	char since[64] = "";
-	int rc = log_target(c, &base, &l.digits, &l.tty, err);
+	int rc = log_target(&l, &base, err);
 
 	if (!rc && flag_given(c, "since"))
 		rc = since_param(flag_str(c, "since"), since, sizeof(since), err);

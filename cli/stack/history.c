@@ -120,7 +120,8 @@ const struct command stack_history_command = {
 	.name = "history",
 	.usage = "STACK",
 	.summary = "Show the last ten releases of a stack",
-	.more = "It also says why a release waits or has failed, and which services were changed by other means.",
+	.more = "It also says why a release waits or has failed, and which services were changed by other means.\n"
+		"'stack logs --release' shows what the tasks of a failed release have printed.",
 	FLAGS(history_flags),
 	.run = run_history,
 	.min = 1,

@@ -24,6 +24,7 @@
 #include "cli/stack/stack.h"
 
 #define POLL_NS (150 * NS_PER_MS)
+#define RELEASE_LOGS_MAX 200
 
 /* ---- ls ------------------------------------------------------------------------------------------ */
 
@@ -300,22 +301,58 @@ static int log_finish(struct sources *s)
 	return worst;
 }
 
-static int run_logs(struct cli *c, struct mesh_err *err)
+/* Each reader is a process with a connection of its own. */
+static int logs_of_release(struct cli *c, struct sources *s, struct mesh_err *err)
 {
-	struct sources s = { .follow = flag_bool(c, "follow"), .timestamps = flag_bool(c, "timestamps") };
-	JSON_CLEAN services = NULL;
-	int rc = stack_name_check(c->args[0], err);
+	CLEAN_FREE char *stack = url_dup(c->args[0]);
+	JSON_CLEAN release = NULL;
+	long long number = flag_int(c, "release");
+	if (number <= 0)
+		return mesh_fail(err, MESH_E_USAGE, "--release takes a number that 'meshctl stack history %s' shows",
+		                 c->args[0]);
 
-	if (!rc)
-		rc = stack_objects(c, "services", c->args[0], &services, err);
+	int rc = api_get(c, &release, err, "/_mesh/stacks/%s/status?release=%lld&tasks=1", stack, number);
+	if (rc)
+		return rc;
+
+	size_t n = json_array_size(jo(release, "Tasks"));
+	if (!n)
+		return mesh_fail(err, MESH_E_NOT_FOUND,
+		                 "release %lld has no logs: it has started no task, or its tasks are gone", number);
+	if (n > RELEASE_LOGS_MAX)
+		fprintf(stderr,
+		        "note: these are the logs of %d of its %zu tasks. 'meshctl service logs' has the others\n",
+		        RELEASE_LOGS_MAX, n);
+
+	for (size_t i = 0; i < n && i < RELEASE_LOGS_MAX && !rc; i++)
+		rc = log_spawn(c, s, js(json_array_get(jo(release, "Tasks"), i), ""), err);
+	return rc;
+}
+
+static int logs_of_services(struct cli *c, struct sources *s, struct mesh_err *err)
+{
+	JSON_CLEAN services = NULL;
+	int rc = stack_objects(c, "services", c->args[0], &services, err);
+
 	if (rc < 0)
 		return rc;
 	if (!json_array_size(services))
 		return mesh_fail(err, MESH_E_NOT_FOUND, "nothing found in stack: %s", c->args[0]);
 	EACH(one, services) {
 		if (!rc)
-			rc = log_spawn(c, &s, js(one, "ID"), err);
+			rc = log_spawn(c, s, js(one, "ID"), err);
 	}
+	return rc;
+}
+
+static int run_logs(struct cli *c, struct mesh_err *err)
+{
+	struct sources s = { .follow = flag_bool(c, "follow"), .timestamps = flag_bool(c, "timestamps") };
+	int rc = stack_name_check(c->args[0], err);
+
+	if (rc < 0)
+		return rc;
+	rc = flag_given(c, "release") ? logs_of_release(c, &s, err) : logs_of_services(c, &s, err);
 	log_collect(&s);
 	int worst = log_finish(&s);
 	return rc < 0 ? rc : worst;
@@ -491,6 +528,7 @@ static const struct flag logs_flags[] = {
 	{ "no-resolve", 0, F_BOOL, NULL, NULL, "Do not map IDs to Names in output" },
 	{ "no-task-ids", 0, F_BOOL, NULL, NULL, "Do not include task IDs in output" },
 	{ "no-trunc", 0, F_BOOL, NULL, NULL, "Do not truncate output" },
+	{ "release", 0, F_INT, NULL, NULL, "Only show the tasks of this release in \"stack history\"" },
 	{ "since", 0, F_STR, NULL, NULL, "Show logs since a time, or \"42m\" for 42 minutes" },
 	{ "tail", 'n', F_STR, NULL, "all", "Number of lines to show from the end of each task's logs" },
 	{ "timestamps", 't', F_BOOL, NULL, NULL, "Show timestamps" },
@@ -540,7 +578,8 @@ static const struct command sub_logs = {
 	.min = 1,
 	.max = 1,
 	.comp = "stack",
-	.example = "  meshctl stack logs -f --tail 10 shop",
+	.example = "  meshctl stack logs -f --tail 10 shop\n"
+		   "  meshctl stack logs --release 7 shop",
 };
 static const struct command sub_rm = {
 	.name = "rm",

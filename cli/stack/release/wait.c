@@ -89,6 +89,12 @@ static bool tell(struct waiter *w, const json_t *release)
 	return waits;
 }
 
+static void tell_logs(const struct stack_watch *watch)
+{
+	fprintf(stderr, "To read what the tasks of this release have printed: meshctl stack logs --release %lld %s\n",
+	        (long long)watch->release, watch->stack);
+}
+
 int release_wait(struct steps *s, json_t *admitted, struct mesh_err *err)
 {
 	struct waiter w = { .s = s, .reporter.c = s->c, .since = clock_mono_ms() };
@@ -106,6 +112,8 @@ int release_wait(struct steps *s, json_t *admitted, struct mesh_err *err)
 	}
 	reporter_fini(&w.reporter);
 	map_fini(&w.said);
+	if (s->errors.n)
+		tell_logs(&watch);
 	if (rc || s->errors.n || s->r->detach)
 		return rc;
 	json_array_foreach(jo(release, "Services"), i, state) {
@@ -116,8 +124,10 @@ int release_wait(struct steps *s, json_t *admitted, struct mesh_err *err)
 			strs_add(&ids, js(state, "ID"));
 	}
 	rc = progress_stack(s->c, &watch, s->r->quiet, err);
-	if (rc)
+	if (rc) {
+		tell_logs(&watch);
 		return rc;
+	}
 	if (progress_interrupted())
 		return mesh_fail(err, MESH_E_RUNTIME, "the wait was interrupted, and release %lld goes on",
 		                 (long long)watch.release);

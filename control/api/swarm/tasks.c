@@ -4,6 +4,7 @@
 #include "control/api/swarm/handlers.h"
 #include "control/api/swarm/view.h"
 #include "control/manager/orchestrator/updates/replace.h"
+#include "control/manager/store/kept_tasks.h"
 #include "control/model/labels/ready.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
@@ -39,6 +40,9 @@ static bool task_matches(const struct filters *f, const struct store *s, const s
 {
 	/* Standalone containers are listed by docker ps on their node. */
 	if (md_task_standalone(t))
+		return false;
+	/* A release keeps such a task only for its log. */
+	if (md_task_ended(t) && task_is_kept(s, t))
 		return false;
 	/*
 	 * The engine compares with the beginning of "web.1.<id>". The store does not hold that name, so it is built

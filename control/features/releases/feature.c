@@ -6,6 +6,7 @@
 #include "control/features/releases/progress.h"
 #include "control/features/releases/rollout.h"
 #include "control/features/releases/start.h"
+#include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/state.h"
 #include "control/model/stacks/history.h"
 
@@ -54,6 +55,9 @@ static void on_event(struct feature_ctx *c, const struct store_event *ev)
 		return;
 
 	const struct md_release *r = deleted ? ev->old : ev->new;
+	if (store_tasks_of_service(c->orch->s, r->meta.id).n)
+		orch_dirty(c->orch,
+		           r->meta.id); /* It may keep these tasks no longer (control/manager/store/kept_tasks.h). */
 	if (deleted || r->state != MD_RELEASE_RUNNING) {
 		marks_free(map_del(&d->running, r->meta.id));
 		return;

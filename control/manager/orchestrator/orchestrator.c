@@ -48,6 +48,8 @@ static void on_task(struct orch *orch, const struct md_task *old, const struct m
 	if (t && old && t->no_room && task_up(t) && !task_up(old))
 		orch->retry_waiting = true; /* it is the next replica's turn (overlap.h) */
 	leaving_on_task(orch, old, t);
+	if (old && t && !ID_EQ(old->service, t->service))
+		orch_dirty(orch, old->service.s); /* A release has taken the task from that service. */
 	orch_dirty(orch, any->service.s);
 }
 

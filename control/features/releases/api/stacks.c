@@ -7,6 +7,7 @@
 #include "control/features/releases/rollout.h"
 #include "control/features/releases/states.h"
 #include "control/manager/feature/feature.h"
+#include "control/manager/store/kept_tasks.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/task.h"
 
@@ -115,6 +116,23 @@ static void write_down(struct jw *w, const struct store *s, const struct md_rele
 	jw_close(w, ']');
 }
 
+static void write_tasks(struct jw *w, const struct store *s, const struct md_release *release)
+{
+	struct store_list kept = store_tasks_of_service(s, release->meta.id);
+
+	jw_kopen(w, "Tasks", '[');
+	for (size_t i = 0; i < kept.n; i++)
+		jw_str(w, ((const struct md_meta *)kept.v[i])->id);
+
+	LIST_EACH(&release->steps, const struct md_release_step, step) {
+		struct store_list tasks = store_tasks_of_service(s, step->service.s);
+		for (size_t i = 0; i < tasks.n && !ID_EMPTY(step->service); i++)
+			if (release_step_started(release, step, tasks.v[i]))
+				jw_str(w, ((const struct md_meta *)tasks.v[i])->id);
+	}
+	jw_close(w, ']');
+}
+
 static void api_mesh_stack_release(struct req *r)
 {
 	const struct md_release *found = need_release(r);
@@ -125,6 +143,8 @@ static void api_mesh_stack_release(struct req *r)
 	md_json_members(&w, &md_release_schema, found, 0, md_release_schema.n);
 	if (req_flag(r, "down"))
 		write_down(&w, r->store, found);
+	if (req_flag(r, "tasks"))
+		write_tasks(&w, r->store, found);
 	req_reply_close(r, 200, &w);
 }
 

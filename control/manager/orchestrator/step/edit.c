@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
+#include "control/manager/store/kept_tasks.h"
 
 static bool unplaced(const struct md_task *t)
 {
@@ -52,9 +53,16 @@ void orch_delete_task(struct orch *orch, const char *which)
 	char id[MESH_ID_LEN + 1]; /* a copy: the argument may point into the task */
 	mesh_id_set(id, which);
 	const struct md_task *t = store_tx_get(orch->tx, STORE_TASK, id);
+	const struct md_release *keeper = task_keeper(orch->tx, t);
+	if (keeper && task_is_kept(orch->s, t))
+		return;
+
 	if (!map_has(&orch->touched_ids, id))
 		orch_touch(orch, STORE_TASK, id, t->service.s);
-	store_tx_delete(orch->tx, STORE_TASK, id);
+	if (keeper)
+		task_keep(store_tx_edit(orch->tx, STORE_TASK, id), keeper);
+	else
+		store_tx_delete(orch->tx, STORE_TASK, id);
 	orch_drop_task(orch, id);
 }
 
