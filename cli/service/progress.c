@@ -54,6 +54,12 @@ struct watch {
 	bool completed;        /* that step has completed */
 };
 
+/* A command may know the service only by its id. */
+static const char *shown_name(const struct watch *w)
+{
+	return w->service ? js(w->service, "Spec.Name") : w->name;
+}
+
 static struct sample sample_of(const struct watch *w)
 {
 	return (struct sample){ w->service, w->tasks, w->nodes, w->rollback };
@@ -507,7 +513,7 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 			if (!converged && !w->screen.quiet)
 				printf("Operation continuing in background.\nUse `meshctl service ps %s` to check "
 				       "progress.\n",
-				       w->name);
+				       shown_name(w));
 			return 0;
 		}
 		int rc = fetch_step(w, err);
@@ -515,6 +521,8 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 			return rc;
 		rc = fetch_service(w, err);
 		if (!rc) {
+			if (w->reporter->stack)
+				screen_line(&w->screen, "service", shown_name(w));
 			rc = look_at_update(w, converged, &v, last, sizeof(last), err);
 			if (rc < 0 || v == OVER)
 				return rc;
@@ -527,7 +535,7 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 			stable = converged && decided &&
 			         (w->completed || clock_mono_ns() - converged_at >= monitor_of(w) || is_done_early(w));
 			if (stable && look_at_ports(w, converged_at, !was_stable, &reached) == OVER) {
-				snprintf(text, sizeof(text), "Service %s converged", w->name);
+				snprintf(text, sizeof(text), "Service %s converged", shown_name(w));
 				if (reached)
 					screen_line(&w->screen, "verify", text);
 				if (*last)
