@@ -59,6 +59,7 @@ struct compose {
 	struct arena arena;
 	struct cv *root;
 	struct str_list warnings;
+	struct str_list grave;    /* These warnings are about data or access, so each deploy prints them. */
 	struct str_list refusals; /* The plan must not be deployed, because of these mounts. */
 	bool names_pwd;           /* A file has the variable PWD. */
 	const struct compose_opts *opts;

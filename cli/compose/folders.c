@@ -141,11 +141,12 @@ static void tell_kept(struct check *ck, const char *name, const struct cv *mount
 	if (jb(answer, "Chosen"))
 		change = arena_printf(&ck->c->arena, "meshctl volume forget %s:%s", js(answer, "Service"),
 		                      js(answer, "Target"));
-	warn_at(ck, mount,
-	        "services.%.80s: it keeps its data for %.100s in %.300s on %.64s%s, and does not use %.300s. To change "
-	        "that: %s",
-	        name, js(answer, "Target"), js(answer, "Path"), js(answer, "Hostname"),
-	        jb(answer, "Missing") ? ", which is missing" : "", js(answer, "Source"), change);
+	warn_gravely_at(
+		ck, mount,
+		"services.%.80s: it keeps its data for %.100s in %.300s on %.64s%s, and does not use %.300s. To change "
+		"that: %s",
+		name, js(answer, "Target"), js(answer, "Path"), js(answer, "Hostname"),
+		jb(answer, "Missing") ? ", which is missing" : "", js(answer, "Source"), change);
 }
 
 static void tell(struct plan *p, const char *name, const struct cv *mount, const json_t *answer)
@@ -161,20 +162,23 @@ static void tell(struct plan *p, const char *name, const struct cv *mount, const
 	if (has_action(answer, "keep"))
 		tell_kept(&ck, name, mount, answer);
 	if (has_action(answer, "follow"))
-		warn_at(&ck, mount,
-		        "services.%.80s: its data has moved from %.300s to %.300s on %.64s, and the service follows it",
-		        name, js(answer, "Path"), js(answer, "Source"), js(answer, "Hostname"));
+		warn_gravely_at(
+			&ck, mount,
+			"services.%.80s: its data has moved from %.300s to %.300s on %.64s, and the service follows it",
+			name, js(answer, "Path"), js(answer, "Source"), js(answer, "Hostname"));
 	if (has_action(answer, "afresh"))
-		warn_at(&ck, mount,
-		        "services.%.80s: %.300s was deleted or renamed on %.64s after the service was removed, so it "
-		        "starts afresh",
-		        name, js(answer, "Path"), js(answer, "Hostname"));
+		warn_gravely_at(
+			&ck, mount,
+			"services.%.80s: %.300s was deleted or renamed on %.64s after the service was removed, so it "
+			"starts afresh",
+			name, js(answer, "Path"), js(answer, "Hostname"));
 	if (has_action(answer, "leave"))
-		warn_at(&ck, mount,
-		        "services.%.80s: it follows the file to %.300s, as you have chosen. What its tasks have "
-		        "written "
-		        "stays in %.300s on %.64s",
-		        name, js(answer, "Source"), js(answer, "Path"), js(answer, "Hostname"));
+		warn_gravely_at(
+			&ck, mount,
+			"services.%.80s: it follows the file to %.300s, as you have chosen. What its tasks have "
+			"written "
+			"stays in %.300s on %.64s",
+			name, js(answer, "Source"), js(answer, "Path"), js(answer, "Hostname"));
 }
 
 /* All mounts of a folder that is kept get its path, also those of readers and of new services. Returns true for those. */
@@ -237,8 +241,9 @@ static void tell_parted(struct plan *p, const json_t *answers, const char *name,
 		if (has_action(one, "keep") && !*js(one, "Refusal") &&
 		    path_below(js(one, "Source"), cv_at(mount, "source")) &&
 		    !streq(js(one, "Service"), plan_name(p, "services", name)))
-			warn_at(&ck, mount, "services.%.80s: %.300s does not have the files that are kept in %.300s",
-			        name, cv_at(mount, "source"), js(one, "Path"));
+			warn_gravely_at(&ck, mount,
+			                "services.%.80s: %.300s does not have the files that are kept in %.300s", name,
+			                cv_at(mount, "source"), js(one, "Path"));
 }
 
 /* docker compose config prints ./data:/data with the absolute path, and a section bind without create_host_path. */

@@ -533,6 +533,7 @@ bool compose_is_for_swarm(const struct compose_file *files, size_t n)
 void compose_fini(struct compose *c)
 {
 	strs_clear(&c->warnings);
+	strs_clear(&c->grave);
 	strs_clear(&c->refusals);
 	arena_fini(&c->arena);
 	c->root = NULL;

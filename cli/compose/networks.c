@@ -161,8 +161,8 @@ static int own_networks(struct wiring *w, const char *name, struct cv *s)
 			return rc;
 		attach_special(w, s, arena_printf(w->ck.a, "%s_%s_none", w->p->stack, name), "internal");
 	} else if (word_matches("bridge overlay", text)) {
-		warn_at(&w->ck, mode, "services.%.80s.network_mode is ignored: the service is on the stack's networks",
-		        name);
+		warn_gravely_at(&w->ck, mode,
+		                "services.%.80s.network_mode is ignored: the service is on the stack's networks", name);
 	} else if (*text && !streq(text, "default")) {
 		return cv_fail(mode, w->err,
 		               "services.%.80s.network_mode names a network: write networks: [%.80s], and declare it "

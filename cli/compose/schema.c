@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/core/mem.h"
+#include "base/os/io.h"
 #include "cli/core/units.h"
 
 /* ---- the keys, in the order docker prints them ------------------------------------------------------ */
@@ -427,6 +428,16 @@ void warn_at(struct check *ck, const struct cv *v, const char *fmt, ...)
 		strs_add(&ck->c->warnings, line);
 }
 
+void warn_gravely_at(struct check *ck, const struct cv *v, const char *fmt, ...)
+{
+	char text[600];
+
+	FORMAT_ARGS(text, fmt);
+	CLEAN_FREE char *line = xasprintf("%s:%d: %s", v->file ? v->file : "", v->line, text);
+	strs_add_once(&ck->c->warnings, line);
+	strs_add_once(&ck->c->grave, line);
+}
+
 bool cv_unresolved(const struct check *ck, const struct cv *v)
 {
 	return ck->c->opts->raw && v->kind == CV_STR && strchr(v->s, '$');
@@ -485,10 +496,11 @@ static int check_int(struct check *ck, struct cv *v, const struct cv_path *at, s
 		}
 		v->kind = CV_INT;
 		if (streq(at->key, "mode") && v->i > 7 && !is_octal)
-			warn_at(ck, v,
-			        "%.250s is read as a decimal number, other than in docker compose: write mode: 0%lld "
-			        "without quotes",
-			        cv_path_str(ck->a, at), (long long)v->i);
+			warn_gravely_at(
+				ck, v,
+				"%.250s is read as a decimal number, other than in docker compose: write mode: 0%lld "
+				"without quotes",
+				cv_path_str(ck->a, at), (long long)v->i);
 	}
 	if (v->kind != CV_INT)
 		return must_be(ck, v, at, "integer", err);
@@ -771,7 +783,9 @@ static void say_idle_labels(struct check *ck, const struct key *k, const struct 
 {
 	CV_EACH(cv_is(v, CV_MAP) ? v : NULL, it) {
 		CLEAN_FREE char *text = it->v->flags & CV_RESET ? NULL : label_idle(it->key, k->place);
-		if (text)
+		if (text && (label_guards(it->key) || starts_with(it->key, "mesh.backup")))
+			warn_gravely_at(ck, it->v, "%s", text);
+		else if (text)
 			warn_at(ck, it->v, "%s", text);
 	}
 }

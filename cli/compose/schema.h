@@ -77,6 +77,8 @@ int must_be(struct check *ck, const struct cv *v, const struct cv_path *at, cons
 /* With compose_opts.raw: a value that contains a variable, so that its type is not known yet. */
 bool cv_unresolved(const struct check *ck, const struct cv *v);
 void warn_at(struct check *ck, const struct cv *v, const char *fmt, ...) MESH_PRINTF(3, 4);
+/* The same for data that may be lost, or a protection that is missing. */
+void warn_gravely_at(struct check *ck, const struct cv *v, const char *fmt, ...) MESH_PRINTF(3, 4);
 
 /* norm.c */
 int norm_build(struct check *, struct cv **, const struct cv_path *, struct mesh_err *);   /* build.c */

@@ -243,11 +243,12 @@ static void add_parts(const struct shipping *s, const char *word, const json_t *
 	       arena_printf(s->a, SHIPPED_LABEL "%s", cv_at(s->mount, "target")),
 	       cv_str(s->a, arena_printf(s->a, "%s", buf_str(&value)), s->mount));
 	if (streq(word, "rw"))
-		warn_at(&ck, s->mount,
-		        "services.%.80s: each task gets its own copy of the files at %.200s, and what it writes there "
-		        "is "
-		        "not kept. Add :ro, or use a named volume for data",
-		        s->name, cv_at(s->mount, "target"));
+		warn_gravely_at(
+			&ck, s->mount,
+			"services.%.80s: each task gets its own copy of the files at %.200s, and what it writes there "
+			"is "
+			"not kept. Add :ro, or use a named volume for data",
+			s->name, cv_at(s->mount, "target"));
 }
 
 static void refer_to_secrets(const struct shipping *s, const json_t *what)

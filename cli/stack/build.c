@@ -93,13 +93,27 @@ static void tell_dry_run(struct cli *c, const json_t *build)
 	        "Would build image %s, and update its services if it changes\n", js(build, "image"));
 }
 
+static const char *place_of(const json_t *plan, const json_t *one)
+{
+	CLEAN_FREE char *key = xasprintf("services.%s", js(one, "key"));
+
+	return json_string_value(json_object_get(jo(plan, "places"), key)) ?: "";
+}
+
+void stack_warn_of_builds(const json_t *plan, struct str_list *warnings)
+{
+	EACH(one, jo(plan, "services"))
+		if (jo(one, "build") && !jb(one, "build.only"))
+			strs_addf(warnings, "%s: services.%s.build is ignored without --build", place_of(plan, one),
+			          js(one, "key"));
+}
+
 static int not_built(const json_t *one, const char *place, struct mesh_err *err)
 {
 	if (jb(one, "build.only"))
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "%s: service %s has no image, only build: deploy the stack with --build", place,
 		                 js(one, "key"));
-	fprintf(stderr, "warning: %s: services.%s.build is ignored without --build\n", place, js(one, "key"));
 	return 0;
 }
 
@@ -112,7 +126,7 @@ int stack_build(struct cli *c, json_t *plan, struct mesh_err *err)
 	json_array_foreach(jo(plan, "services"), i, one) {
 		const json_t *build = jo(one, "build");
 		CLEAN_FREE char *key = xasprintf("services.%s", js(one, "key"));
-		const char *place = json_string_value(json_object_get(jo(plan, "places"), key)) ?: "";
+		const char *place = place_of(plan, one);
 		bool done = !build || rc;
 		for (k = 0; k < i && !done; k++) { /* services may share an image */
 			before = json_array_get(jo(plan, "services"), k);

@@ -11,6 +11,7 @@
 #include "cli/stack/remembered.h"
 #include "cli/stack/ship/local.h"
 #include "cli/stack/stack.h"
+#include "cli/stack/warnings.h"
 
 static int check_manager(struct cli *c, struct mesh_err *err)
 {
@@ -88,11 +89,15 @@ static int run_deploy(struct cli *c, struct mesh_err *err)
 		rc = stack_files_plan(c, &in, r.stack, &r.plan, err);
 	if (!rc)
 		remembered_record(&flags, &in);
-	if (!rc || in.compose.root)
-		stack_print_warnings(&in.compose);
 	if (!rc && flags.with_files)
-		local_name_untracked(&local);
-	else if (!rc && !flag_given(c, "with-files") && !getenv(STACK_ISOLATED))
+		local_name_untracked(&local, &in.compose.warnings);
+	if (!rc && !r.built)
+		stack_warn_of_builds(r.plan, &in.compose.warnings);
+	if (!rc)
+		warnings_tell(c, &in.compose, &r);
+	else if (in.compose.root)
+		stack_print_warnings(&in.compose);
+	if (!rc && !flags.with_files && !flag_given(c, "with-files") && !getenv(STACK_ISOLATED))
 		local_advise(&local, r.plan);
 	if (!rc)
 		rc = check_manager(c, err);
@@ -103,6 +108,7 @@ static int run_deploy(struct cli *c, struct mesh_err *err)
 	if (!rc)
 		rc = release_submit(c, &r, err);
 	json_decref(r.plan);
+	json_decref(r.warned);
 	stack_files_fini(&in);
 	pack_fini(&local.pack);
 	return rc;

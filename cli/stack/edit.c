@@ -9,6 +9,7 @@
 #include "cli/stack/merge.h"
 #include "cli/stack/release/release.h"
 #include "cli/stack/release/steps.h"
+#include "cli/stack/warnings.h"
 
 static int check_unchanged(struct cli *c, const struct kept *k, const json_t *edit, struct mesh_err *err)
 {
@@ -62,7 +63,8 @@ static int apply(struct cli *c, struct release_request r, const struct kept *k, 
 		rc = check_builds(opened, edited, err);
 	if (rc)
 		return rc;
-	stack_print_warnings(&in.compose);
+	warnings_tell(c, &in.compose, &r);
+	JSON_CLEAN warned = r.warned;
 	JSON_CLEAN plan = merge_plan(overwrite ? NULL : opened, edited, k->specs);
 	r.plan = plan;
 	r.source = in.source;

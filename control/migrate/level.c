@@ -37,7 +37,8 @@
  *     the gains of backups that were announced; the ports that a task's image exposes, and those that have had requests;
  *     the encryption between pairs of nodes.
  * 25: the VPN and its peers; DNS records and forwarded domains; jobs with mesh.cron=@manual;
- *     where the images of a release come from.
+ *     where the images of a release come from;
+ *     the warnings that a deploy has printed.
  */
 #include "control/migrate/conversions.h"
 #include "control/model/objects/cluster.h"

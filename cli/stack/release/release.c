@@ -135,6 +135,7 @@ static int send_release(struct steps *s, const char *version, json_t **answer, s
 	                            (json_int_t)r->wait_timeout_ms * 1000000);
 
 	json_object_set_new(body, "Author", json_string(author()));
+	json_object_set(body, "Warned", r->warned);
 	json_object_set_new(body, "Commit", json_string(r->commit));
 	json_object_set_new(body, "ImagesFrom", json_string(r->images_from));
 	json_object_set_new(body, "OwnBuilds", json_true());

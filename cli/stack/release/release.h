@@ -11,6 +11,7 @@ struct release_request {
 	const char *stack;
 	json_t *plan;   /* as of compose_plan; references that have an id, and images with a digest, are left alone */
 	json_t *source; /* source.h; may be NULL */
+	json_t *warned; /* warnings.h; may be NULL */
 	const char *if_version; /* the stack's Version that it was made from, else MESH_E_CONFLICT; NULL: any */
 	const char *commit, *resolve_image, *format; /* may be NULL */
 	const char *images_from;                     /* the stack whose images the plan has; may be NULL */

@@ -84,16 +84,15 @@ int local_ship(void *arg, const char *stack, const char *path, bool writable, js
 	return rc;
 }
 
-void local_name_untracked(const struct local_files *l)
+void local_name_untracked(const struct local_files *l, struct str_list *warnings)
 {
 	const struct str_list *paths = &l->pack.left_out;
 
 	for (size_t i = 0; i < paths->n && i < NAMED_MAX; i++)
-		fprintf(stderr, "warning: %s is not sent, as git does not track it. To send it: git add -f\n",
-		        paths->v[i]);
+		strs_addf(warnings, "%s is not sent, as git does not track it. To send it: git add -f", paths->v[i]);
 	if (paths->n > NAMED_MAX)
-		fprintf(stderr, "warning: %zu more files are not sent. To list them: git ls-files --others\n",
-		        paths->n - NAMED_MAX);
+		strs_addf(warnings, "%zu more files are not sent. To list them: git ls-files --others",
+		          paths->n - NAMED_MAX);
 }
 
 /* Outside git, a folder that tasks may write is taken for data. */

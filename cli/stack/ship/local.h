@@ -12,7 +12,7 @@ struct local_files {
 /* A compose_opts.ship; arg is a struct local_files. */
 [[nodiscard]] int local_ship(void *arg, const char *stack, const char *path, bool writable, json_t **out,
                              struct mesh_err *err);
-/* Prints a warning for each file that local_ship has left out of a folder. */
-void local_name_untracked(const struct local_files *l);
+/* Adds a warning for each file that local_ship has left out of a folder. */
+void local_name_untracked(const struct local_files *l, struct str_list *warnings);
 /* Prints a note if a plan that was made without local_ship mounts files of the project. */
 void local_advise(const struct local_files *l, const json_t *plan);

@@ -61,6 +61,7 @@ struct md_release {
 	bool only_scales;
 	bool unchanged; /* it has only another commit, other files or other credentials than the one before */
 	SCH_LIST(struct md_release_step) steps;
+	struct str_list warned; /* These are the keys of the warnings that its files had (base/spec/warning_keys.h). */
 };
 
 struct md_planned_service {

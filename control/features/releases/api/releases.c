@@ -4,6 +4,7 @@
 
 #include "base/spec/label_places.h"
 #include "base/spec/shipped.h"
+#include "base/spec/warning_keys.h"
 #include "control/api/common/body.h"
 #include "control/api/engine/network_create.h"
 #include "control/api/swarm/secrets.h"
@@ -102,6 +103,17 @@ static bool step_at(const json_t *body, size_t i, struct step *out)
 	return step_is_valid(out);
 }
 
+static bool are_warning_keys(const json_t *keys)
+{
+	if (!json_is_array(keys) || json_array_size(keys) > WARNING_KEYS_MAX)
+		return false;
+
+	for (size_t i = 0; i < json_array_size(keys); i++)
+		if (json_string_length(json_array_get(keys, i)) != WARNING_KEY_LEN)
+			return false;
+	return true;
+}
+
 static int check_request(const struct req *r, const json_t *body, struct mesh_err *err)
 {
 	const json_t *steps = json_object_get(body, "Steps");
@@ -120,6 +132,9 @@ static int check_request(const struct req *r, const json_t *body, struct mesh_er
 		return mesh_fail(err, MESH_E_INVALID, "ImagesFrom has at most %d bytes", WORD_MAX);
 	if (body_number(body, "Timeout") < 0 || body_number(body, "RollbackOf") < 0)
 		return mesh_fail(err, MESH_E_INVALID, "Timeout and RollbackOf cannot be negative");
+	if (json_object_get(body, "Warned") && !are_warning_keys(json_object_get(body, "Warned")))
+		return mesh_fail(err, MESH_E_INVALID, "Warned: a list of at most %zu texts of %zu bytes",
+		                 WARNING_KEYS_MAX, WARNING_KEY_LEN);
 
 	for (size_t i = 0; i < json_array_size(steps); i++) {
 		if (!step_at(body, i, &step))
@@ -496,6 +511,23 @@ static void tell_features(struct attempt *t, const struct stage *st)
 	}
 }
 
+/* A request without keys, such as a rollback, has printed no warnings, and keeps those of the release before. */
+static void remember_warnings(const struct attempt *t, struct store_tx *tx, const struct md_release *release)
+{
+	const struct store *s = store_tx_base(tx);
+	const json_t *keys = json_object_get(t->body, "Warned");
+	const struct md_release *before = release_newest(s, release->stack);
+	if (store_level(s) < STORE_LEVEL_PRIVATE)
+		return;
+
+	struct md_release *e = store_tx_edit(tx, STORE_RELEASE, release->meta.id);
+	strs_clear(&e->warned);
+	for (size_t i = 0; i < json_array_size(keys); i++)
+		strs_add(&e->warned, json_string_value(json_array_get(keys, i)));
+	if (!keys && before)
+		strs_add_all(&e->warned, &before->warned);
+}
+
 static int admit(struct attempt *t, const struct stage *st, struct mesh_err *err)
 {
 	check(t, st);
@@ -517,6 +549,7 @@ static int admit(struct attempt *t, const struct stage *st, struct mesh_err *err
 		release = release_newest(st->draft, st->stack);
 	else
 		release = release_begin(st, &t->draft);
+	remember_warnings(t, st->a.tx, release);
 
 	if (!release_newest(store_tx_base(st->a.tx), st->stack))
 		stack_tell(st->a.tx, st->stack, STACK_FIRST_RELEASE);

@@ -54,6 +54,8 @@ static void api_mesh_stack_inspect(struct req *r)
 	jw_kbool(&w, "KeepsFiles", nodes_keep_files(r->store));
 	jw_kint(&w, "WayBack", (int64_t)stack_way_back(r->store, r->arg[0]));
 	write_drift(&w, r->store, all.len ? all.data[all.len - 1] : NULL);
+	jw_key(&w, "Warned");
+	jw_strs(&w, all.len ? &all.data[all.len - 1]->warned : &(struct str_list){ 0 });
 
 	jw_kopen(&w, "Releases", '[');
 	for (size_t i = all.len; i--;)
