@@ -30,7 +30,7 @@ BELOW_API = ["base/", "control/effects/post.h", "control/rpc/ask.h", "control/mo
 
 # What each feature needs of the others. None includes the daemon, and nothing includes follow, pools or the door.
 FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": [], "balance": [], "bench": [], "capture": [], "dns": [], "door": ["control/helpers/httpd/messages.h"], "images": [],
-                                  "policy": [], "backups": [], "bandwidth": [], "follow": [], "near": [], "ready": [], "stateful": [], "notices": [], "timeout": [], "reboots": [], "releases": [], "splits": [], "usage": [], "vpn": ["control/features/policy/rules.h"], "volumes": ["control/helpers/shared/fence.h"],
+                                  "policy": [], "backups": [], "bandwidth": [], "follow": [], "near": [], "ready": [], "stateful": [], "notices": [], "timeout": [], "reboots": [], "releases": [], "runs": [], "splits": [], "usage": [], "vpn": ["control/features/policy/rules.h"], "volumes": ["control/helpers/shared/fence.h"],
                                   "pools": ["control/features/autoscale/autoscaler.h", "control/features/volumes/feature.h", "control/features/volumes/moves/loss.h"]}
 BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
                   *(f"control/{d}/" for d in ("model", "net", "manager", "rpc", "loop", "blocking", "process", "distribution", "image", "agent",

@@ -129,7 +129,9 @@ int attach_container(struct cli *c, const struct attachment *a, struct mesh_err 
 		take_signals(c, a->id);
 	CLEAN_CLOSE int sock = open_streams(c, a, keys, &early, err);
 	rc = sock < 0 ? sock : begin_wait(&waiter, a, err);
-	if (!rc && a->start)
+	if (!rc && a->starter)
+		rc = a->starter(a->starter_arg, err);
+	else if (!rc && a->start)
 		rc = api_post(c, NULL, NULL, err, "/containers/%s/start", a->id);
 	proxy.runs = !rc;
 	if (!rc)

@@ -608,6 +608,7 @@ static const struct command *const subs[] = { &stack_config_command,
 	                                      &sub_ps,
 	                                      &sub_rm,
 	                                      &stack_rollback_command,
+	                                      &stack_run_command,
 	                                      &sub_services,
 	                                      &stack_unfollow_command,
 	                                      NULL };

@@ -7,6 +7,7 @@
 #include "cli/core/command.h"
 
 extern const struct command stack_deploy_command, stack_history_command, stack_rollback_command, stack_config_command;
+extern const struct command stack_run_command;
 
 /*
  * With --build, builds the images of the plan's services that have a section build. Without it, refuses

@@ -21,6 +21,7 @@
 	X(ready)                                                                                                       \
 	X(dns)                                                                                                         \
 	X(timeout)                                                                                                     \
+	X(runs)                                                                                                        \
 	X(releases)                                                                                                    \
 	X(follow)                                                                                                      \
 	X(pools)                                                                                                       \

@@ -22,6 +22,7 @@
 #include "control/agent/volume/fenced.h"
 #include "control/agent/volume/volume.h"
 #include "control/helpers/shim/shim.h"
+#include "control/model/labels/one_off.h"
 #include "control/model/labels/timeout.h"
 #include "control/model/labels/stateful.h"
 
@@ -162,7 +163,7 @@ static void report_status(struct atask *t, const struct tk_action *act)
 	str_set(&s->message, act->msg);
 	str_set(&s->err, act->err[0] ? act->err : NULL);
 	/* Clients count on it from STARTING on, and use the container as soon as it has a name. */
-	if (t->rec.container_id && (md_task_standalone(&t->rec.task) || act->state >= MD_TASK_STARTING)) {
+	if (t->rec.container_id && (md_task_awaits_client(&t->rec.task) || act->state >= MD_TASK_STARTING)) {
 		if (!s->container)
 			s->container = XNEW(struct md_container_status);
 		str_set(&s->container->container_id, t->rec.container_id);

@@ -28,6 +28,7 @@
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/stamps.h"
 #include "control/helpers/shim/shim.h"
+#include "control/model/labels/one_off.h"
 #include "control/model/labels/pod.h"
 #include "control/process/child_uv.h"
 #include "dataplane/dp.h"
@@ -322,6 +323,8 @@ static int conf_fd(struct atask *t, const struct image *im, bool join, const str
 	put_key(&b, "stdin", "%d", c->open_stdin);
 	if (md_task_standalone(&t->rec.task))
 		put_key(&b, "stdin_once", "%d", t->rec.task.spec.attachment->stdin_once);
+	else if (md_is_one_off(&t->rec.task.service_labels))
+		put_key(&b, "stdin_once", "%d", true);
 	const struct atask *shm = shares_ipc_with(t);
 	if (shm)
 		put_key(&b, "shm_pid", "%d", (int)shm->rec.pid);

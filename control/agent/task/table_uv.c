@@ -7,6 +7,7 @@
 #include "control/agent/task/events.h"
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_keep.h"
+#include "control/model/labels/one_off.h"
 
 struct atask *atask_new(struct agent *a, const char *id)
 {
@@ -38,7 +39,7 @@ void atask_free(struct atask *t)
 
 bool atask_listed(const struct atask *t, bool all)
 {
-	bool made = t->rec.spawned || t->queued || (md_task_standalone(&t->rec.task) && t->rec.container_id);
+	bool made = t->rec.spawned || t->queued || (md_task_awaits_client(&t->rec.task) && t->rec.container_id);
 	return made && !t->rec.removed && !t->forget && (all || tk_running(&t->sm));
 }
 

@@ -16,6 +16,7 @@
 #include "base/text/path.h"
 #include "control/agent/volume/folder.h"
 #include "control/blocking/remote.h"
+#include "control/model/labels/one_off.h"
 #include "control/model/volumes/volumes.h"
 
 #define ABSENT_MAX 32 /* sources that are remembered while they are gone, because their disk may come back */
@@ -34,9 +35,11 @@ void binds_note(const char *state_dir, const struct md_task *t)
 {
 	if (!t->spec.container || md_labels_replaceable(&t->service_labels))
 		return;
+
+	const char *service = smap_get(&t->service_labels, MD_ONE_OFF_ORIGIN) ?: t->service_name;
 	LIST_EACH(&t->spec.container->mounts, const struct md_mount, m)
 		if (md_mount_leaves_files(m))
-			note(state_dir, md_task_standalone(t) ? "" : t->service_name ?: "", m->source);
+			note(state_dir, service && !md_task_standalone(t) ? service : "", m->source);
 }
 
 /* Reads a note into text, which then has the name of the service. Returns the source, or NULL if it is no note. */

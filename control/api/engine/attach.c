@@ -7,6 +7,7 @@
 #include "control/agent/task/events.h"
 #include "control/api/engine/containers.h"
 #include "control/api/http/duplex.h"
+#include "control/model/labels/one_off.h"
 
 /* Output comes from the log or, live, from the shim. Input always goes to the shim. */
 struct attach {
@@ -128,7 +129,7 @@ static void attach(struct req *r, bool websocket)
 	const struct md_container_spec *sp = c.task->spec.container;
 	struct duplex_spec spec = { .framed = !sp || !sp->tty, .websocket = websocket, .past = req_flag(r, "logs") };
 	int rc = detach_parse(&spec.detach, req_query(r, "detachKeys"), "detach", &err);
-	if (!rc && c.pid <= 0 && !req_flag(r, "logs") && !md_task_standalone(c.task))
+	if (!rc && c.pid <= 0 && !req_flag(r, "logs") && !md_task_awaits_client(c.task))
 		rc = mesh_fail(&err, MESH_E_CONFLICT, "Container %s is not running", c.id);
 	if (spec.framed)
 		spec.detach.n = 0;

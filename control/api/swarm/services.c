@@ -9,6 +9,7 @@
 #include "control/manager/admission/spec_faults.h"
 #include "control/manager/exposure/openings.h"
 #include "control/manager/orchestrator/services/rebalance.h"
+#include "control/model/labels/one_off.h"
 #include "control/model/objects/service.h"
 
 /* ---- reading ---------------------------------------------------------------------------------- */
@@ -51,6 +52,9 @@ void api_service_list(struct req *r)
 	struct list *l = list_new(STORE_SERVICE, write_service, flags);
 	STORE_EACH(r->store, STORE_SERVICE, struct md_service, sv) {
 		struct facts facts = { sv->meta.id, sv->spec.name, mode_text(sv), "container", &sv->spec.labels };
+		/* A deploy prunes what it finds by the stack's label. */
+		if (md_is_one_off(&sv->spec.labels) && filters_get(&f, "label"))
+			continue;
 		if (filters_match(&f, &facts))
 			list_add(l, sv);
 	}

@@ -7,6 +7,7 @@
 #include "control/manager/store/secret_text.h"
 #include "control/model/json.h"
 #include "control/model/labels/labels.h"
+#include "control/model/labels/one_off.h"
 #include "control/model/objects/secret.h"
 #include "control/model/objects/task.h"
 
@@ -154,7 +155,7 @@ int follow_job_input(const struct store *s, const struct md_follow *f, const cha
 static bool has_services(const struct store *s, const char *stack)
 {
 	STORE_EACH(s, STORE_SERVICE, struct md_service, v)
-		if (streq(smap_get(&v->spec.labels, MD_LABEL_STACK), stack))
+		if (streq(smap_get(&v->spec.labels, MD_LABEL_STACK), stack) && !md_is_one_off(&v->spec.labels))
 			return true;
 	return false;
 }

@@ -2,6 +2,7 @@
 #include "control/features/policy/rules.h"
 
 #include "control/model/labels/peers.h"
+#include "control/manager/store/one_offs.h"
 #include "control/model/labels/pod.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
@@ -14,6 +15,16 @@ static void put_rule(struct dp_service *o, bool to, const struct md_policy_rule 
 		mesh_id_set(r->service.s, service);
 	else
 		r->range = xstrdup(a->range);
+}
+
+/* Who names a service also names its one-offs. */
+static void put_service(const struct store *s, const struct md_service *named, bool to, const struct md_policy_rule *a,
+                        struct dp_service *o)
+{
+	put_rule(o, to, a, named->meta.id);
+	STORE_EACH(s, STORE_SERVICE, struct md_service, other)
+		if (one_off_is_of(other, named))
+			put_rule(o, to, a, other->meta.id);
 }
 
 /* The tasks of a pod use each other's addresses, so who names one of its services names them all. */
@@ -33,14 +44,17 @@ void policy_put_rules(const struct store *s, const struct md_service *svc, bool 
 	}
 
 	const struct md_service *named = a->service ? store_service_named(s, &svc->spec.labels, a->service) : NULL;
-	if (named || a->range)
-		put_rule(o, to, a, named ? named->meta.id : NULL);
+	if (named)
+		put_service(s, named, to, a, o);
+	else if (a->range)
+		put_rule(o, to, a, NULL);
 	const struct md_service *pod = named && md_pod_name(&named->spec.labels) ? named : NULL;
 	if (!a->stack && !pod)
 		return;
 	STORE_EACH(s, STORE_SERVICE, struct md_service, other)
-		if (pod ? other != pod && md_pod_same(&other->spec.labels, &pod->spec.labels)
-		        : streq(smap_get(&other->spec.labels, MD_LABEL_STACK), a->stack))
+		if (pod && other != pod && md_pod_same(&other->spec.labels, &pod->spec.labels))
+			put_service(s, other, to, a, o);
+		else if (!pod && streq(smap_get(&other->spec.labels, MD_LABEL_STACK), a->stack))
 			put_rule(o, to, a, other->meta.id);
 }
 

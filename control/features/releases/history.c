@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/spec/secret_labels.h"
+#include "control/model/labels/one_off.h"
 #include "control/model/stacks/history.h"
 #include "control/model/implied.h"
 #include "control/model/labels/cron.h"
@@ -58,7 +59,7 @@ const struct md_release_plan *release_plan(const struct store *s, const struct m
 
 bool stack_has(const char *stack, const struct md_service *svc)
 {
-	return streq(smap_get(&svc->spec.labels, MD_LABEL_STACK), stack);
+	return streq(smap_get(&svc->spec.labels, MD_LABEL_STACK), stack) && !md_is_one_off(&svc->spec.labels);
 }
 
 const struct md_service *stack_service(const struct store *s, const char *stack, const char *name)

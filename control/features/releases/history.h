@@ -20,6 +20,7 @@ const struct md_release *release_find(const struct store *s, const char *stack, 
 /* Returns an empty plan if the store has none for the release. */
 const struct md_release_plan *release_plan(const struct store *s, const struct md_release *r);
 
+/* A one-off has the label of its stack, but is in no release. */
 bool stack_has(const char *stack, const struct md_service *svc);
 /* Returns NULL if the service does not exist, or belongs to another stack. */
 const struct md_service *stack_service(const struct store *s, const char *stack, const char *name);

@@ -23,6 +23,7 @@
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/placement/place.h"
+#include "control/manager/store/one_offs.h"
 #include "control/manager/store/restoring.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/cluster.h"
@@ -363,6 +364,9 @@ static void step(struct feature_ctx *c)
 static void reconcile(struct feature_ctx *c, struct reconcile *rec)
 {
 	struct volumes *v = c->data;
+	if (md_is_one_off(&rec->svc->spec.labels))
+		return; /* The data is its origin's. */
+
 	placement_adopt(&v->placement, rec);
 	folders_note(rec, &v->disks);
 	history_note(rec);
@@ -472,7 +476,7 @@ static bool waits_for_folder(struct orch *orch, const struct md_task *t)
 		return true;
 	}
 
-	struct volume_wait why = missing_why(orch->tx, svc, t);
+	struct volume_wait why = missing_why(orch->tx, one_off_origin(orch->s, svc) ?: svc, t);
 	if (!why.text.len)
 		return false;
 	wait_for_data(orch, t, CAUSE_AWAITS_VOLUME, why);

@@ -14,6 +14,7 @@
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/tasks/apart.h"
 #include "control/manager/orchestrator/tasks/pods.h"
+#include "control/manager/store/one_offs.h"
 #include "control/model/objects/node.h"
 #include "control/model/volumes/plugins.h"
 #include "control/model/labels/pod.h"
@@ -615,11 +616,39 @@ static bool make_plan(struct placement *pl, const struct md_service *svc, const 
 	return !search.awaited;
 }
 
+/* A one-off goes where its origin's next task would go. It moves nothing, and binds only its origin. */
+static enum cause assign_one_off(struct placement *pl, const struct md_service *svc, struct md_task *t,
+                                 struct volume_wait *why)
+{
+	struct orch *orch = pl->orch;
+	const struct md_service *origin = one_off_origin(orch->s, svc);
+	if (!origin) {
+		buf_puts(&why->text, "the service whose data it needs was removed");
+		return CAUSE_OTHER;
+	}
+
+	struct md_task like = one_off_in_slot(t, origin);
+	struct volume_plan p = { 0 };
+	enum cause cause = CAUSE_OTHER;
+	if (make_plan(pl, origin, &like, &p, why))
+		cause = place_by_plan(pl, t, &p, NULL, why);
+	volume_plan_fini(&p);
+	if (cause)
+		return cause;
+
+	like = one_off_in_slot(t, origin);
+	volume_plan_take(orch->tx, origin, &like, VOLUME_TAKE_PLANNED);
+	volume_plan_expect(orch->tx, t);
+	return CAUSE_NONE;
+}
+
 enum cause placement_assign(struct placement *pl, struct md_task *t, struct volume_wait *why)
 {
 	struct orch *orch = pl->orch;
 	const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, t->service.s);
 	struct volume_plan p = { 0 };
+	if (md_is_one_off(&svc->spec.labels))
+		return assign_one_off(pl, svc, t, why);
 
 	enum cause cause = sharing_gather(pl->mover, svc, t, why);
 	if (cause)

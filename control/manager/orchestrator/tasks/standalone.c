@@ -15,9 +15,9 @@ static int refuse_unattachable(const struct md_network *n, const char *name, str
 	CLEAN_FREE char *advice = NULL;
 	if (stack)
 		advice = xasprintf(
-			". To run a command beside the stack, use one of its tasks: `meshctl exec %.64s_SERVICE "
-			"COMMAND`, "
-			"or a job: `meshctl service create --name once --mode replicated-job --restart-condition none "
+			". To run a command beside the stack: `meshctl stack run %.64s SERVICE -- COMMAND`. For "
+			"another image, "
+			"use a job: `meshctl service create --name once --mode replicated-job --restart-condition none "
 			"--network %.100s IMAGE COMMAND`, then `meshctl logs once` and `meshctl service rm once`",
 			stack, n->spec.name);
 
