@@ -141,3 +141,8 @@ bool label_belongs(const char *key, enum label_place place)
 	const struct label *l = find(key);
 	return l && has_place(l, place);
 }
+
+const char *label_pattern_at(unsigned i)
+{
+	return i < ARRAY_SIZE(labels) ? labels[i].pattern : NULL;
+}

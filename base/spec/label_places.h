@@ -24,5 +24,7 @@ char *label_idle(const char *key, enum label_place place);
 /* Does it keep somebody out, or data safe? */
 bool label_guards(const char *key);
 bool label_belongs(const char *key, enum label_place place);
+/* Returns a pattern of the table, or NULL after the last. */
+const char *label_pattern_at(unsigned i);
 
 #define LABEL_VERSION_OF "mesh.stack.version-of" /* of the secret or config "NAME.2": NAME */

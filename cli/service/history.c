@@ -3,6 +3,7 @@
 #include "cli/service/history.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "cli/core/terminal.h"
 #include "cli/core/api.h"
@@ -47,7 +48,7 @@ char *change_text(const json_t *change)
 
 /* ---- history ---- */
 
-static void print_entry(const json_t *entry, bool oldest)
+static void print_entry(const json_t *entry, bool oldest, int user_width)
 {
 	CLEAN_FREE char *number =
 		xasprintf("%lld%s", (long long)ji(entry, "Version"), jb(entry, "Current") ? " *" : "");
@@ -56,7 +57,10 @@ static void print_entry(const json_t *entry, bool oldest)
 	const json_t *changes = jo(entry, "Changes");
 	json_t *change;
 	size_t i;
-	int indent = printf("%-9s %-24s", number, since);
+	CLEAN_BUF struct buf user = { 0 };
+
+	put_shown(&user, js(entry, "User"));
+	int indent = printf("%-9s %-24s%-*s", number, since, user_width, buf_str(&user));
 
 	json_array_foreach(changes, i, change) {
 		CLEAN_FREE char *text = change_text(change);
@@ -71,6 +75,16 @@ static void print_entry(const json_t *entry, bool oldest)
 		printf("nothing that is shown, such as a password\n");
 }
 
+/* Returns 0 if no entry names its user, so that the column is left out. */
+static int width_of_users(const json_t *entries)
+{
+	size_t longest = 0;
+
+	EACH(entry, entries)
+		longest = MAX(longest, strlen(js(entry, "User")));
+	return longest ? (int)MAX(longest, strlen("USER")) + 3 : 0;
+}
+
 static int run_history(struct cli *c, struct mesh_err *err)
 {
 	CLEAN_FREE char *name = url_dup(c->args[0]);
@@ -83,9 +97,10 @@ static int run_history(struct cli *c, struct mesh_err *err)
 		return rc;
 	if (flag_given(c, "format"))
 		return inspect_print(all, flag_str(c, "format"), err);
-	printf("%-9s %-24s%s\n", "VERSION", "CREATED", "CHANGES");
+	int width = width_of_users(all);
+	printf("%-9s %-24s%-*s%s\n", "VERSION", "CREATED", width, width ? "USER" : "", "CHANGES");
 	json_array_foreach(all, i, entry)
-		print_entry(entry, i == json_array_size(all) - 1);
+		print_entry(entry, i == json_array_size(all) - 1, width);
 	return 0;
 }
 

@@ -100,6 +100,18 @@ void remembered_record(const struct remembered *r, const struct stack_files *in)
 
 /* ---- recalling ---- */
 
+/* A stack's key must not choose which of an administrator's files are read into that stack. */
+static int refuse_chosen_files(struct cli *c, const json_t *source, long long release, struct mesh_err *err)
+{
+	if (flag_given(c, "env-file") || !json_array_size(jo(source, "Options.EnvFiles")))
+		return 0;
+	return mesh_fail(
+		err, MESH_E_USAGE,
+		"release %lld was deployed with the stack's key, so its --env-file is not used for yours. Name "
+		"the file with --env-file, or go on without it: --env-file /dev/null",
+		release);
+}
+
 int remembered_fetch(struct cli *c, const char *stack, struct remembered *out, struct mesh_err *err)
 {
 	CLEAN_FREE char *name = url_dup(stack);
@@ -111,6 +123,8 @@ int remembered_fetch(struct cli *c, const char *stack, struct remembered *out, s
 			continue;
 		out->release = ji(one, "Number");
 		rc = api_get(c, &out->source, err, "/_mesh/stacks/%s/source?release=%lld", name, out->release);
+		if (!rc && jb(one, "Limited") && !jb(about, "Limited"))
+			rc = refuse_chosen_files(c, out->source, out->release, err);
 		break;
 	}
 	if (rc != MESH_E_FORBIDDEN && !stack_route_missing(c, rc))

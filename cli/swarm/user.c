@@ -48,8 +48,12 @@ static int add(struct cli *c, const char *dir, const struct buf *key, const stru
 	JSON_CLEAN body = json_pack("{s:s,s:b,s:I}", "PublicKey", text, "ReadOnly", flag_bool(c, "read-only"), "Expiry",
 	                            (json_int_t)flag_int(c, "expiry"));
 	JSON_CLEAN answer = NULL;
-	int rc = api_post(c, body, &answer, err, "/_mesh/users/%s", name);
+	CLEAN_FREE char *stack = url_dup(flag_str(c, "stack"));
+	int rc = *stack ? api_post(c, body, &answer, err, "/_mesh/stacks/%s/users/%s", stack, name)
+	                : api_post(c, body, &answer, err, "/_mesh/users/%s", name);
 
+	if (rc && *stack && err->cause == CAUSE_NO_ROUTE)
+		return mesh_fail(err, rc, "this daemon has no keys for one stack: upgrade all managers first");
 	if (!rc && mkdir(dir, 0700) && errno != EEXIST)
 		rc = mesh_fail(err, -errno, "cannot make directory %s", dir);
 	if (!rc)
@@ -68,6 +72,9 @@ static int user_add(struct cli *c, struct mesh_err *err)
 	const char *dir = *flag_str(c, "output") ? flag_str(c, "output") : c->args[0];
 	struct buf key = { 0 };
 	struct bytes public_key = { 0 };
+
+	if (flag_given(c, "stack") && !*flag_str(c, "stack"))
+		return mesh_fail(err, MESH_E_USAGE, "--stack needs the name of a stack");
 	int rc = tls_key_make(&key, &public_key, err);
 
 	if (!rc)
@@ -84,6 +91,13 @@ static const struct column columns[] = {
 static const struct list_view view = { columns, ARRAY_SIZE(columns),
 	                               "table {{.Name}}\t{{.Access}}\t{{.CreatedAt}}\t{{.ExpiresAt}}", "Name" };
 
+static char *access_of(const json_t *user)
+{
+	if (!*js(user, "Stack"))
+		return xstrdup(jb(user, "ReadOnly") ? "read-only" : "full");
+	return xasprintf("stack %s%s", js(user, "Stack"), jb(user, "ReadOnly") ? ", read-only" : "");
+}
+
 static int user_ls(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN all = NULL;
@@ -98,9 +112,9 @@ static int user_ls(struct cli *c, struct mesh_err *err)
 		CLEAN_FREE char *created = xasprintf("%s ago", age);
 		CLEAN_FREE char *expires = xasprintf("%.10s%s", js(o, "ExpiresAt"),
 		                                     jb(o, "OldRoot") ? " (of an old root: meshctl user add)" : "");
-		json_array_append_new(rows, json_pack("{s:s,s:s,s:s,s:s}", "Name", js(o, "Name"), "Access",
-		                                      jb(o, "ReadOnly") ? "read-only" : "full", "CreatedAt", created,
-		                                      "ExpiresAt", expires));
+		CLEAN_FREE char *access = access_of(o);
+		json_array_append_new(rows, json_pack("{s:s,s:s,s:s,s:s}", "Name", js(o, "Name"), "Access", access,
+		                                      "CreatedAt", created, "ExpiresAt", expires));
 	}
 	return list_print(&view, rows, flag_str(c, "format"), flag_bool(c, "quiet"), err);
 }
@@ -114,6 +128,7 @@ static const struct flag add_flags[] = {
 	{ "expiry", 0, F_DURATION, NULL, "2160h0m0s", "How long the certificate is valid" },
 	{ "output", 'o', F_STR, "directory", NULL, "Where ca.pem, cert.pem and key.pem go (default: the user's name)" },
 	{ "read-only", 0, F_BOOL, NULL, NULL, "May only look, and not at secrets or files" },
+	{ "stack", 0, F_STR, "stack", NULL, "May act only in this stack, and gain nothing outside it", "stack" },
 };
 static const struct flag ls_flags[] = {
 	FORMAT_LIST_FLAG,
@@ -123,14 +138,15 @@ static const struct command sub_add = {
 	.name = "add",
 	.usage = "NAME",
 	.summary = "Make a certificate for a user, or a new one",
-	.more = "The private key is made here, and the cluster never sees it. Without --read-only, a user can do\n"
-		"on all nodes what root can.",
+	.more = "The private key is made here, and the cluster never sees it. Without --read-only or --stack, a\n"
+		"user can do on all nodes what root can.",
 	FLAGS(add_flags),
 	.run = user_add,
 	.min = 1,
 	.max = 1,
 	.comp = "user",
 	.example = "  meshctl user add anna\n"
+		   "  meshctl user add ci --stack shop\n"
 		   "  meshctl user add --read-only --expiry 24h guest",
 };
 static const struct command sub_ls = {

@@ -7,6 +7,7 @@
 #include "control/agent/containers.h"
 #include "control/api/access/mask.h"
 #include "control/api/api.h"
+#include "control/api/common/stack_key.h"
 #include "control/api/engine/handlers.h"
 #include "control/api/images/handlers.h"
 #include "control/api/mesh/handlers.h"
@@ -62,6 +63,7 @@ static const struct route routes[] = {
 
 	{ "GET", "/_mesh/users", api_mesh_user_list, R_MANAGER | R_READ_ONLY },
 	{ "POST", "/_mesh/users/{}", api_mesh_user_add, R_MANAGER },
+	{ "POST", "/_mesh/stacks/{}/users/{}", api_mesh_stack_user_add, R_MANAGER },
 	{ "DELETE", "/_mesh/users/{}", api_mesh_user_remove, R_MANAGER },
 	{ "POST", "/_mesh/dashboard/certificate", api_mesh_dashboard_certificate, R_MANAGER },
 	{ "POST", "/_mesh/dashboard/tickets", api_mesh_ticket_create, R_MANAGER | R_READ_ONLY },
@@ -276,6 +278,10 @@ static void dispatch(struct req *r)
 			req_fail(r, api_not_manager(a, &err), &err);
 			return;
 		}
+	}
+	if (stack_key_refuse_path(r)) {
+		r->store = NULL;
+		return;
 	}
 	struct turn_piece piece;
 	turn_begin(&piece, r->route->method, r->route->pattern);

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "base/core/mem.h"
+#include "control/api/access/stack_routes.h"
 
 /* "localhost:2375", "127.0.0.1", "[::1]:2375", "docker.localhost" */
 static bool names_loopback(const char *host)
@@ -15,12 +16,40 @@ static bool names_loopback(const char *host)
 	       (starts_with(host, "127.") && strspn(host, "0123456789.") == n);
 }
 
+static void identify(struct req *r)
+{
+	const struct api_client *who = r->client;
+	const char *user = who ? who->name : req_header(r, API_USER_HEADER);
+	const char *stack = who && *who->stack ? who->stack : req_header(r, API_STACK_HEADER);
+
+	str_set(&r->user, streq(user, "") ? NULL : user);
+	if (stack)
+		str_set(&r->stack, *stack ? stack : "-");
+}
+
+static bool refuse_stack_key(struct req *r)
+{
+	if (!r->stack || stack_access_of(r->route->method, r->route->pattern) != STACK_CLOSED)
+		return false;
+
+	if (streq(r->route->pattern, "/build"))
+		req_error(r, 403,
+		          "the key of stack %.64s cannot build, because builds share the manager's network and cache: "
+		          "build the image elsewhere, push it to a registry, and deploy without --build",
+		          r->stack);
+	else
+		req_error(r, 403, "this key is for stack %.64s, and %s %.200s needs an administrator", r->stack,
+		          r->method, r->path);
+	return true;
+}
+
 bool api_refuse_client(struct req *r)
 {
 	const struct api_client *who = r->client;
 	const char *host = req_header(r, "Host");
 	const char *limited = who && who->read_only ? who->name : req_header(r, API_READ_ONLY_HEADER);
 	str_set(&r->read_only_user, limited);
+	identify(r);
 	/* Without TLS: a page in a browser on this machine could send requests, too. */
 	if (who && !*who->name && (req_header(r, "Origin") || (host && !names_loopback(host)))) {
 		req_error(r, 403,
@@ -28,6 +57,8 @@ bool api_refuse_client(struct req *r)
 		          "localhost");
 		return true;
 	}
+	if (refuse_stack_key(r))
+		return true;
 	if (!limited || r->route->flags & R_READ_ONLY)
 		return false;
 	req_error(r, 403,

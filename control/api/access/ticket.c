@@ -46,6 +46,10 @@ int ticket_sign(const struct md_cluster *c, const struct ticket *t, char **out, 
 	struct buf b = { 0 };
 	if (!user && !streq(t->user, ""))
 		return mesh_fail(err, MESH_E_NOT_FOUND, "no such user: %.64s (meshctl user add)", t->user);
+	if (user && user->stack)
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "user %s has only stack %s, and the dashboard shows the whole cluster", user->name,
+		                 user->stack);
 	if (!t->dashboard || strlen(t->dashboard) > TICKET_DASHBOARD_MAX || !url_after(t->dashboard, "https"))
 		return mesh_fail(err, MESH_E_INVALID, "Dashboard must be an address such as https://HOST:PORT");
 	own.read_only |= user && user->read_only;
@@ -77,7 +81,7 @@ int ticket_check(const struct md_cluster *c, const char *text, int64_t now, stru
 	if (!readable || !c->root_key.n || (!user && !streq(out->user, "")) || !same_text(expected, text))
 		return mesh_fail(err, MESH_E_UNAUTHORIZED,
 		                 "it is not of this cluster, or its user was removed or has a new certificate");
-	if (user && (now >= user->expires_at || (user->old_root && !c->root_rotation_in_progress)))
+	if (user && (user->stack || now >= user->expires_at || (user->old_root && !c->root_rotation_in_progress)))
 		return mesh_fail(err, MESH_E_UNAUTHORIZED, "the certificate of user %s has ended", user->name);
 	return 0;
 }

@@ -5,6 +5,8 @@
 #include "base/os/clock.h"
 #include "base/core/mem.h"
 #include "control/api/common/handler.h"
+#include "control/api/common/stack_key.h"
+#include "control/manager/store/user.h"
 
 /* The orchestrator may change the same object between our read and the commit. The change is then built again. */
 #define CHANGE_TRIES 32
@@ -78,6 +80,7 @@ static void change_go(struct change *c)
 	c->tries++;
 	c->r->store = s;
 	struct store_tx *tx = store_tx_new(s, clock_wall_ns());
+	store_tx_set_user(tx, c->r->user);
 	int rc = c->build(c->r, tx, &err);
 	c->r->store = NULL;
 	if (!c->sure && (rc || !store_tx_changes(tx))) {
@@ -141,7 +144,8 @@ const void *need_object(struct req *r, enum store_kind k)
 
 int api_find(struct req *r, enum store_kind k, const void **out, struct mesh_err *err)
 {
-	return store_find(r->store, k, r->arg[0], out, err);
+	int rc = store_find(r->store, k, r->arg[0], out, err);
+	return rc ? rc : stack_key_check(r, k, *out, err);
 }
 
 int api_not_manager(struct api *a, struct mesh_err *err)

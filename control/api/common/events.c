@@ -13,7 +13,9 @@
 #include "control/api/access/mask.h"
 #include "control/api/common/filters.h"
 #include "control/api/common/handler.h"
+#include "control/manager/admission/stack_owner.h"
 #include "control/manager/exposure/openings.h"
+#include "control/manager/store/user.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/network/address.h"
@@ -31,6 +33,7 @@ struct event {
 	int64_t time_ns;
 	size_t bytes;
 	char *scope, *type, *action, *id;
+	char *stack; /* Its key sees the event. */
 	struct str_map attrs;
 };
 struct listener {
@@ -44,6 +47,7 @@ struct listener {
 	bool tasks;       /* it is told when tasks change; then it has no until, and the timer is for that */
 	bool full;        /* it is told nothing of tasks until its stream has drained */
 	bool masked;      /* its user is read-only */
+	char *stack;      /* It gets only the events of this stack; NULL: all. */
 	uv_timer_t timer;
 	uv_idle_t more;
 	unsigned handles;
@@ -94,11 +98,11 @@ static char *put_text(char **at, const char *text)
 
 /* An event is one block of memory. A block for each text would take more than twice the bytes that the history counts. */
 static struct event *event_new(const char *scope, const char *type, const char *action, const char *id,
-                               const struct str_map *attrs)
+                               const struct str_map *attrs, const char *stack)
 {
 	size_t n = attrs ? attrs->n : 0;
-	size_t bytes =
-		sizeof(struct event) + text_bytes(scope) + text_bytes(type) + text_bytes(action) + text_bytes(id);
+	size_t bytes = sizeof(struct event) + text_bytes(scope) + text_bytes(type) + text_bytes(action) +
+	               text_bytes(id) + text_bytes(stack);
 	for (size_t i = 0; i < n; i++)
 		bytes += sizeof(struct str_pair) + text_bytes(attrs->v[i].key) + text_bytes(attrs->v[i].value);
 	struct event *ev = xcalloc(1, bytes);
@@ -108,6 +112,7 @@ static struct event *event_new(const char *scope, const char *type, const char *
 	ev->type = put_text(&at, type);
 	ev->action = put_text(&at, action);
 	ev->id = put_text(&at, id);
+	ev->stack = put_text(&at, stack);
 	for (size_t i = 0; i < n; i++) {
 		ev->attrs.v[i].key = put_text(&at, attrs->v[i].key);
 		ev->attrs.v[i].value = put_text(&at, attrs->v[i].value);
@@ -267,6 +272,8 @@ static void advance(struct listener *l)
 			l->at = e->first;
 		}
 		const struct event *ev = *slot_of(e, l->at++);
+		if (l->stack && !streq(l->stack, ev->stack))
+			continue;
 		if (ev->time_ns >= l->since && (!l->until || ev->time_ns <= l->until) && matches(&l->filters, ev))
 			room = give(l, ev);
 	}
@@ -313,17 +320,37 @@ static void on_drained(void *arg)
 	advance(l);
 }
 
-void api_event(struct api *a, const char *scope, const char *type, const char *action, const char *id,
-               const struct str_map *attrs)
+static const struct store *store_of(const struct api *a)
+{
+	return a->closing ? NULL : a->ops->store(a->arg);
+}
+
+/* The labels among a container's attributes may come from its image, so the stored service decides. */
+static const char *stack_of_event(const struct api *a, const char *type, const char *id, const struct str_map *attrs)
+{
+	const struct store *s = store_of(a);
+	const char *service = streq(type, "service") ? id : NULL;
+
+	if (streq(type, "container") && attrs)
+		service = smap_get(attrs, "com.docker.swarm.service.id");
+	return s && service ? stack_of_object(STORE_SERVICE, store_get(s, STORE_SERVICE, service)) : NULL;
+}
+
+static void add_event(struct api *a, struct event *ev)
 {
 	struct events *e = a->events;
-	struct event *ev = event_new(scope, type, action, id, attrs);
 	while (e->next - e->first == HISTORY_MAX || (e->bytes + ev->bytes > HISTORY_BYTES && e->first < e->next))
 		forget_first(e);
 	*slot_of(e, e->next++) = ev;
 	e->bytes += ev->bytes;
 	for (struct listener *l = e->listeners; l; l = l->next)
 		advance(l);
+}
+
+void api_event(struct api *a, const char *scope, const char *type, const char *action, const char *id,
+               const struct str_map *attrs)
+{
+	add_event(a, event_new(scope, type, action, id, attrs, stack_of_event(a, type, id, attrs)));
 }
 
 /* ---- listening -------------------------------------------------------------------------------- */
@@ -335,6 +362,7 @@ static void on_handle_closed(uv_handle_t *h)
 	if (--l->handles == 0) {
 		dlist_remove(l->events->listeners, l);
 		filters_clear(&l->filters);
+		free(l->stack);
 		free(l);
 	}
 	api_handle_closed(a);
@@ -379,6 +407,7 @@ void api_events(struct req *r)
 	*l = (struct listener){
 		.events = e, .filters = f, .since = since, .until = until, .masked = r->read_only_user != NULL
 	};
+	l->stack = xstrdup(r->stack);
 	dlist_push(e->listeners, l);
 	l->handles = 2;
 	(void)uv_timer_init(a->loop, &l->timer); /* neither can fail */
@@ -391,7 +420,7 @@ void api_events(struct req *r)
 	if (l->at == e->first && e->first && since <= e->forgotten_ns)
 		say_forgotten(l);
 	l->last = until && until <= now;
-	l->tasks = !until && req_flag(r, "tasks");
+	l->tasks = !until && !r->stack && req_flag(r, "tasks");
 	if (until > now)
 		(void)uv_timer_start(&l->timer, on_until, (uint64_t)((until - now) / NS_PER_MS + 1), 0);
 	advance(l);
@@ -679,6 +708,19 @@ static void on_task_change(struct api *a)
 		tell_tasks_soon(l);
 }
 
+/* The leader takes the later steps of a release, so their commands name nobody, but their services do. */
+static const char *user_of(const struct api *a, const struct store_event *ev)
+{
+	const struct store *s = store_of(a);
+	const struct md_service *was = ev->old, *is = ev->new;
+
+	if (s && store_emitting_user(s))
+		return store_emitting_user(s);
+	if (ev->object != STORE_SERVICE || !is || (was && was->spec_since == is->spec_since))
+		return NULL;
+	return is->spec_user;
+}
+
 void api_on_store_event(void *api, const struct store_event *ev)
 {
 	static const char *const actions[] = { "create", "update", "remove" };
@@ -722,6 +764,12 @@ void api_on_store_event(void *api, const struct store_event *ev)
 	if (ev->kind == STORE_UPDATED && ev->object == STORE_NODE)
 		node_changes(&attrs, ev->old, ev->new);
 	/* Changes made by the allocator and by heartbeats are no events. */
-	if (ev->kind != STORE_UPDATED || attrs.n > 1 || was->version.index != o->version.index)
-		api_event(api, "swarm", store_kind_name(ev->object), actions[ev->kind], o->id, &attrs);
+	if (ev->kind == STORE_UPDATED && attrs.n == 1 && was->version.index == o->version.index)
+		return;
+
+	const char *user = user_of(api, ev);
+	if (user)
+		smap_set(&attrs, "user", user);
+	add_event(api, event_new("swarm", store_kind_name(ev->object), actions[ev->kind], o->id, &attrs,
+	                         stack_of_object(ev->object, o)));
 }

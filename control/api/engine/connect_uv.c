@@ -166,6 +166,8 @@ static void dial(struct req *r, const struct agent_container *c, uint16_t port, 
 		req_fail(r, mesh_fail(&err, fd, "port %s of container %s", text, c->name), &err);
 	} else {
 		smap_set(&attributes, "port", text);
+		if (r->user)
+			smap_set(&attributes, "user", r->user);
 		agent_container_event(api_agent(r->api), c->id, "port-forward", &attributes);
 		begin(r, fd, udp);
 	}

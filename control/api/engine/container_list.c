@@ -8,6 +8,7 @@
 #include "control/agent/standalone/leases.h"
 #include "control/agent/standalone/networks.h"
 #include "control/api/common/filters.h"
+#include "control/api/common/stack_key.h"
 #include "control/api/engine/containers.h"
 #include "control/model/network/builtin_networks.h"
 #include "control/model/container/host_config.h"
@@ -211,7 +212,7 @@ static bool take_container(void *arg, const struct agent_container *c)
 {
 	struct listing *ls = arg;
 	CLEAN_FREE char *upper = agent_container_upper(c);
-	if (!matches(ls->r->api, &ls->f, c))
+	if (!matches(ls->r->api, &ls->f, c) || !stack_key_sees(ls->r, STORE_TASK, c->task))
 		return true;
 	strs_add(&ls->ids, c->id);
 	strs_add(&ls->dirs, upper);

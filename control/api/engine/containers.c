@@ -11,6 +11,7 @@
 #include "control/agent/standalone/networks.h"
 #include "control/agent/task/pause.h"
 #include "control/api/common/logs.h"
+#include "control/api/common/stack_key.h"
 #include "control/api/engine/containers.h"
 #include "control/model/container/host_config.h"
 #include "control/model/network/lan.h"
@@ -28,7 +29,7 @@ bool req_container(struct req *r, struct agent_container *out)
 	memset(out, 0, sizeof(*out));
 	int rc = agent ? agent_find_container(agent, r->arg[0], out, &err) : MESH_E_NOT_FOUND;
 	if (!rc)
-		return true;
+		return !stack_key_refuse_task(r, out->task);
 	if (rc == MESH_E_NOT_FOUND && forward_container(r))
 		return false;
 	if (rc == MESH_E_NOT_FOUND)

@@ -20,17 +20,22 @@ struct exec {
 	task_id task; /* the run of the container in which it was created */
 	struct agent_exec_spec spec;
 	char *detach_keys;
-	struct agent_exec *run; /* NULL when it does not run */
-	struct duplex *client;  /* connected to its input and output; NULL: none */
-	struct req *starting;   /* a detached start that is answered once the process exists */
+	char *client_user, *stack; /* of the request that has created it; each may be NULL */
+	struct agent_exec *run;    /* NULL when it does not run */
+	struct duplex *client;     /* connected to its input and output; NULL: none */
+	struct req *starting;      /* a detached start that is answered once the process exists */
 	struct detach detach;
 	bool started, exited;
 	bool told; /* a client has read its exit code */
 	int exit_code, pid;
 };
+struct remote_exec {
+	char node[MESH_ID_LEN + 1];
+	char stack[]; /* "": an administrator has created it */
+};
 struct execs {
 	struct map by_id;
-	struct map elsewhere; /* id -> id of its node */
+	struct map elsewhere; /* id -> struct remote_exec */
 };
 
 struct execs *execs_new(void)
@@ -42,6 +47,8 @@ static void exec_free(struct exec *e)
 {
 	sch_clear(&agent_exec_spec_schema, &e->spec);
 	free(e->detach_keys);
+	free(e->client_user);
+	free(e->stack);
 	free(e);
 }
 
@@ -64,9 +71,14 @@ void execs_free(struct execs *all)
 	free(all);
 }
 
-void execs_elsewhere(struct execs *all, const char *id, const char *node)
+void execs_elsewhere(struct execs *all, const char *id, const char *node, const char *stack)
 {
-	free(map_put(&all->elsewhere, id, xstrdup(node)));
+	size_t n = stack ? strlen(stack) : 0;
+	struct remote_exec *remote = xcalloc(1, sizeof(*remote) + n + 1);
+	mesh_id_set(remote->node, node);
+	memcpy(remote->stack, stack ?: "", n);
+
+	free(map_put(&all->elsewhere, id, remote));
 	MAP_FOREACH(&all->elsewhere, entry) {
 		if (all->elsewhere.count <= EXECS_KEPT)
 			return;
@@ -118,14 +130,20 @@ void view_exec_ids(struct jw *w, struct api *a, const struct agent_container *c)
 		jw_null(w);
 }
 
+/* A stack's key finds only the commands that such a key has created. */
+static bool may_find(const struct req *r, const char *stack)
+{
+	return !r->stack || streq(r->stack, stack);
+}
+
 static struct exec *req_exec(struct req *r)
 {
 	struct exec *e = map_get(&r->api->execs->by_id, r->arg[0]);
-	if (e && is_over(e))
+	if (e && (is_over(e) || !may_find(r, e->stack)))
 		e = NULL;
-	const char *node = e ? NULL : map_get(&r->api->execs->elsewhere, r->arg[0]);
-	if (node)
-		forward_to(r, node, r->path);
+	const struct remote_exec *remote = e ? NULL : map_get(&r->api->execs->elsewhere, r->arg[0]);
+	if (remote && may_find(r, remote->stack))
+		forward_to(r, remote->node, r->path);
 	else if (!e)
 		req_error(r, 404, "No such exec instance: %.128s", r->arg[0]);
 	return e;
@@ -141,6 +159,8 @@ static void emit_command(const struct exec *e, const char *action)
 	for (size_t i = 0; i < e->spec.cmd.n && b.len < EVENT_COMMAND_MAX; i++)
 		buf_printf(&b, " %.*s", EVENT_COMMAND_MAX, e->spec.cmd.v[i]);
 	smap_set(&more, "execID", e->id);
+	if (e->client_user)
+		smap_set(&more, "user", e->client_user);
 	agent_container_event(api_agent(e->api), e->container, buf_str(&b), &more);
 }
 
@@ -218,6 +238,24 @@ static struct exec *exec_new(struct api *a, struct exec_create *q, const struct 
 	return e;
 }
 
+/* The node of the container may not know the limits of a key, so this comes before the request goes there. */
+static bool refuse_privileged(struct req *r)
+{
+	struct exec_create q = { 0 };
+	struct mesh_err err = { 0 };
+	json_auto_t *j = body_read(r, body_exec);
+	if (!j)
+		return true;
+
+	int rc = md_json_read(&create_schema, &q, j, "", NULL, &err);
+	if (!rc && q.privileged)
+		rc = mesh_fail(&err, MESH_E_FORBIDDEN, "Privileged: only an administrator may set this");
+	sch_clear(&create_schema, &q);
+	if (rc)
+		req_fail(r, rc, &err);
+	return rc != 0;
+}
+
 void api_exec_create(struct req *r)
 {
 	struct agent_container c;
@@ -225,7 +263,7 @@ void api_exec_create(struct req *r)
 	struct mesh_err err = { 0 };
 	struct detach detach;
 	uint16_t rows = 0, cols = 0;
-	if (!req_container(r, &c))
+	if ((r->stack && refuse_privileged(r)) || !req_container(r, &c))
 		return;
 	json_t *j = body_read(r, body_exec);
 	if (!j)
@@ -245,6 +283,8 @@ void api_exec_create(struct req *r)
 	} else {
 		struct exec *e = exec_new(r->api, &q, &c);
 		e->detach = detach;
+		e->client_user = xstrdup(r->user);
+		e->stack = xstrdup(r->stack);
 		e->spec.rows = rows;
 		e->spec.cols = cols;
 		emit_command(e, "exec_create");

@@ -2,12 +2,14 @@
 /*
  * A manager answers for containers of other nodes: it sends the request to the API of the container's node and passes
  * the reply on as it arrives, raw connections included. The request names a read-only user, and that node checks it.
+ * The limits of a stack's key are checked here alone.
  * Memory: 256 kB each way (MUX_CREDIT), and the buffer of the client's connection (hijack_uv.c, stream_uv.c).
  */
 #include <ctype.h>
 
 #include "base/net/http.h"
 #include "base/core/mem.h"
+#include "control/api/common/stack_key.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/unsure.h"
 #include "control/api/engine/containers.h"
@@ -21,6 +23,7 @@ struct forward {
 	struct api *api;
 	struct api_pipe *pipe; /* NULL once it has ended */
 	char node[MESH_ID_LEN + 1];
+	char *stack; /* of the request */
 	struct http_parser parser;
 	struct str_map headers;
 	struct stream *stream;
@@ -53,6 +56,7 @@ static void let_go(struct forward *f)
 	smap_clear(&f->headers);
 	buf_fini(&f->held);
 	buf_fini(&f->reply);
+	free(f->stack);
 	free(f);
 }
 
@@ -200,7 +204,7 @@ static void note_exec(struct forward *f)
 	json_auto_t *j = json_loadb((const char *)f->reply.data, f->reply.len, 0, &why);
 	const char *id = json_string_value(json_object_get(j, "Id"));
 	if (id && f->parser.status == 201)
-		execs_elsewhere(f->api->execs, id, f->node);
+		execs_elsewhere(f->api->execs, id, f->node, f->stack);
 }
 
 /* Returns NULL unless the cluster counts the node as down. */
@@ -371,8 +375,9 @@ static bool is_field(const char *name, const char *value)
 
 static enum MHD_Result put_header(void *cls, enum MHD_ValueKind, const char *key, const char *value)
 {
-	static const char *const own[] = { "Host",       "Content-Length", "Transfer-Encoding", "Expect",
-		                           "Connection", "Keep-Alive",     API_READ_ONLY_HEADER };
+	static const char *const own[] = { "Host",         "Content-Length", "Transfer-Encoding",  "Expect",
+		                           "Connection",   "Keep-Alive",     API_READ_ONLY_HEADER, API_STACK_HEADER,
+		                           API_USER_HEADER };
 	struct line *l = cls;
 	for (size_t i = 0; i < ARRAY_SIZE(own); i++)
 		if (strcasecmp(key, own[i]) == 0)
@@ -396,6 +401,8 @@ static bool put_request(struct req *r, const char *path, struct buf *out)
 		url_escape(out, *r->read_only_user ? r->read_only_user : "-");
 		buf_puts(out, "\r\n");
 	}
+	if (r->user && is_field(API_USER_HEADER, r->user))
+		buf_printf(out, API_USER_HEADER ": %s\r\n", r->user);
 	if (r->route->flags & R_BODY)
 		buf_puts(out, "Transfer-Encoding: chunked\r\n");
 	else
@@ -459,7 +466,7 @@ void forward_to(struct req *r, const char *node, const char *path)
 		return;
 	}
 	struct forward *f = XNEW(struct forward);
-	*f = (struct forward){ .api = a, .exec = r->route->fn == api_exec_create };
+	*f = (struct forward){ .api = a, .exec = r->route->fn == api_exec_create, .stack = xstrdup(r->stack) };
 	mesh_id_set(f->node, node);
 	f->was_absent = absent_node(a, node);
 	http_parser_init(&f->parser, streq(r->method, "HEAD"));
@@ -525,6 +532,8 @@ bool forward_container(struct req *r)
 	if (!found || (r->route->fn == api_container_inspect &&
 	               api_means_task(ref, found, found->status.container->container_id)))
 		return false;
+	if (stack_key_refuse_task(r, found))
+		return true;
 	const char *verb = strchrnul(path + 12, '/');
 	CLEAN_FREE char *there = xasprintf("%s/containers/%s%s", own, found->status.container->container_id, verb);
 	forward_to(r, found->node.s, there);

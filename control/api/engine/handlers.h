@@ -20,7 +20,7 @@ api_handler api_volume_list, api_volume_inspect, api_volume_create, api_volume_r
 struct execs *execs_new(void);
 void execs_free(struct execs *e);
 /* Remembers that an exec is on another node; requests about it are forwarded there. */
-void execs_elsewhere(struct execs *all, const char *id, const char *node);
+void execs_elsewhere(struct execs *all, const char *id, const char *node, const char *stack);
 
 /* ---- forward.c: containers of other nodes, on a manager ---- */
 

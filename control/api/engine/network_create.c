@@ -4,6 +4,7 @@
 #include "base/core/mem.h"
 #include "control/agent/standalone/addresses.h"
 #include "control/agent/standalone/networks.h"
+#include "control/api/common/stack_key.h"
 #include "control/api/engine/handlers.h"
 #include "control/manager/admission/checks.h"
 #include "control/manager/admission/service_spec.h"
@@ -217,9 +218,18 @@ static int add(struct api *api, const struct store *s, struct store_tx *tx, stru
 	return 0;
 }
 
+static int check_limit(const struct stack_limit *limit, const struct net_create *q, struct mesh_err *err)
+{
+	SCH_LOCAL(md_network_spec, spec);
+	fill_spec(&spec, q);
+	return stack_limit_network(limit, &spec, err);
+}
+
 static int build_create(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
-	return add(r->api, r->store, tx, r->data, err);
+	struct stack_limit limit;
+	int rc = check_limit(stack_key_limit(r, &limit), r->data, err);
+	return rc ? rc : add(r->api, r->store, tx, r->data, err);
 }
 
 /* Says it if all nodes have a reason not to encrypt: tasks of the network would wait for another node. */
@@ -334,6 +344,8 @@ struct md_network *api_network_add(struct api *api, const struct admission *a, c
 		mesh_fail(err, MESH_E_INVALID, "services cannot use a network of one node: use the driver overlay");
 		return NULL;
 	}
+	if (check_limit(a->limit, &q, err))
+		return NULL;
 	warn_clear(a->store, &q, a->warnings);
 	return add(api, a->store, a->tx, &q, err) ? NULL : store_tx_edit(a->tx, STORE_NETWORK, q.id);
 }
@@ -347,6 +359,8 @@ void api_network_create(struct req *r)
 	int rc = prepare(r->api, q, &r->warnings, &err);
 	if (rc)
 		req_fail(r, rc, &err);
+	else if (is_own(q) && r->stack)
+		req_error(r, 403, "Driver: the key of stack %s may create only overlay networks", r->stack);
 	else if (is_own(q) && !api_agent(r->api))
 		req_error(r, 501, "this daemon runs no containers, and so has no network of driver bridge");
 	else if (is_own(q))

@@ -12,6 +12,7 @@
 #include "control/agent/standalone/networks.h"
 #include "control/api/common/body.h"
 #include "control/api/common/filters.h"
+#include "control/api/common/stack_key.h"
 #include "control/api/engine/network_create.h"
 #include "control/api/engine/run_networks.h"
 #include "control/api/engine/standalone_networks.h"
@@ -145,12 +146,12 @@ static struct facts facts_of(const struct store *s, const struct md_network *n, 
 		               .created = n->meta.created_at };
 }
 
-static void list_swarm(struct jw *w, const struct store *s, const struct filters *f)
+static void list_swarm(struct jw *w, const struct req *r, const struct store *s, const struct filters *f)
 {
 	bool use = filters_get(f, "dangling") != NULL;
 	STORE_EACH(s, STORE_NETWORK, struct md_network, n) {
 		struct facts facts = facts_of(s, n, use);
-		if (filters_match(f, &facts))
+		if (filters_match(f, &facts) && stack_key_sees(r, STORE_NETWORK, n))
 			view_network(w, s, n, NULL, false);
 	}
 }
@@ -203,14 +204,14 @@ void api_network_list(struct req *r)
 	if (req_filters(r, list_filters, &f))
 		return;
 	struct jw w = jw_begin('[');
-	struct own_list own = { &w, api_agent(a), &f };
+	struct own_list own = { &w, r->stack ? NULL : api_agent(a), &f };
 	if (s)
-		list_swarm(&w, s, &f);
+		list_swarm(&w, r, s, &f);
 	else if (own.agent)
 		agent_each_overlay(own.agent, list_overlay, &own);
 	if (own.agent)
 		agent_each_network(own.agent, list_own, &own);
-	for (size_t i = own.agent != NULL; i < ARRAY_SIZE(locals); i++) {
+	for (size_t i = own.agent != NULL; !r->stack && i < ARRAY_SIZE(locals); i++) {
 		char id[65];
 		md_builtin_network_id(locals[i].name, id);
 		struct facts facts = { id, locals[i].name, locals[i].driver, "local", "builtin", &no_labels, false, 0 };
@@ -222,8 +223,32 @@ void api_network_list(struct req *r)
 	req_reply_json(r, 200, &w);
 }
 
+/* The answer lacks the network's containers and services, which may be those of other stacks. */
+static void inspect_for_stack(struct req *r)
+{
+	const struct local_network *l = find_local(r->arg[0], false);
+	struct jw w = { 0 };
+	if (l) {
+		write_local(&w, l, "swarm", NULL);
+		req_reply_json(r, 200, &w);
+		return;
+	}
+
+	r->store = r->api->ops->store(r->api->arg);
+	const struct md_network *n = need_object(r, STORE_NETWORK);
+	if (!n)
+		return;
+	view_network(&w, r->store, n, NULL, false);
+	req_reply_json(r, 200, &w);
+}
+
 void api_network_inspect(struct req *r)
 {
+	if (r->stack) {
+		inspect_for_stack(r);
+		return;
+	}
+
 	struct api *a = r->api;
 	struct store *s = a->ops->store(a->arg);
 	const char *scope = req_query(r, "scope");

@@ -99,6 +99,8 @@ struct req {
 	struct store *store;             /* valid during the handler only */
 	const struct api_client *client; /* NULL: it came through the unix socket */
 	char *read_only_user;            /* who asks, here or at the manager that relays; NULL: it has all rights */
+	char *user;  /* the name in the client's certificate, here or at that manager; may be NULL */
+	char *stack; /* the request is limited to this stack; NULL: it is not */
 	struct buf body;
 	size_t body_bytes; /* received, also if dropped */
 	json_t *json;      /* a large body, parsed before the handler is called; or else the error: */

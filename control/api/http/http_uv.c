@@ -89,6 +89,8 @@ void req_unref(struct req *r)
 		free(r->arg[i]);
 	free(r->path);
 	free(r->read_only_user);
+	free(r->user);
+	free(r->stack);
 	free(r);
 }
 

@@ -17,6 +17,7 @@ void api_socket_release(const char *keep);
 /* Who sends requests over a connection that did not come through the unix socket. */
 struct api_client {
 	char name[65];       /* of a user with a certificate; "" for anybody on this machine */
+	char stack[51];      /* the only one in which the user may act; "": no such limit */
 	bool read_only;      /* may only look (docs/reference/api.md) */
 	unsigned over_limit; /* not 0: the client only gets a refusal, which names this limit of connections */
 };

@@ -6,7 +6,7 @@
 
 api_handler api_mesh_stats, api_mesh_trace, api_mesh_doctor, api_mesh_network_update, api_mesh_node,
 	api_mesh_node_inspect, api_mesh_encryption, api_mesh_service_inspect, api_mesh_backup, api_mesh_restore,
-	api_mesh_user_list, api_mesh_user_add, api_mesh_user_remove;
+	api_mesh_user_list, api_mesh_user_add, api_mesh_stack_user_add, api_mesh_user_remove;
 api_handler api_mesh_why, api_mesh_why_anonymous;
 api_handler api_mesh_dashboard_certificate, api_mesh_ticket_create, api_mesh_ticket_check;
 api_handler api_mesh_service_history, api_mesh_refusals;

@@ -65,6 +65,8 @@ static void write_entry(struct jw *w, const struct req *r, const struct md_histo
 		jw_ktime(w, "CreatedAt", e->since);
 	else
 		jw_kstr(w, "CreatedAt", "");
+	if (e->user)
+		jw_kstr(w, "User", e->user);
 	jw_kbool(w, "Current", i == h->n - 1);
 	jw_kbool(w, "Restarts", restarts(before, &e->spec));
 	write_json(w, "Changes", changes);

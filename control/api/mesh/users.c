@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Users who may call the API from other machines. */
+#include <ctype.h>
+
 #include "base/os/clock.h"
 #include "base/core/mem.h"
 #include "control/api/mesh/handlers.h"
+#include "control/model/objects/cluster.h"
 
 void api_mesh_user_list(struct req *r)
 {
@@ -23,7 +26,8 @@ static SCHEMA_AS(request_schema,
 struct adding {
 	struct api_user_request request;
 	struct api_user_made made;
-	bool replaces; /* an earlier certificate of the same name */
+	const char *name, *stack; /* These belong to the request. stack may be NULL. */
+	bool replaces;            /* an earlier certificate of the same name */
 };
 
 static void made_clear(struct api_user_made *m)
@@ -54,8 +58,14 @@ static int add(struct req *r, struct store_tx *tx, struct mesh_err *err)
 	made_clear(&a->made);
 	a->replaces = false;
 	for (size_t i = 0; i < now->users.n; i++)
-		a->replaces |= streq(now->users.v[i].name, r->arg[0]);
-	return r->api->ops->user_add(r->api->arg, edit(r, tx), r->arg[0], &a->request, &a->made, err);
+		a->replaces |= streq(now->users.v[i].name, a->name);
+
+	/* Until all managers know this field, the transaction is refused, so none takes the key for a full one. */
+	struct md_cluster *c = edit(r, tx);
+	int rc = r->api->ops->user_add(r->api->arg, c, a->name, &a->request, &a->made, err);
+	if (!rc)
+		str_set(&md_cluster_user(c, a->name)->stack, a->stack);
+	return rc;
 }
 
 static void added(struct req *r)
@@ -71,12 +81,39 @@ static void added(struct req *r)
 	req_reply_close(r, 201, &w);
 }
 
-void api_mesh_user_add(struct req *r)
+static void begin_adding(struct req *r, const char *name, const char *stack)
 {
 	struct adding *a = XNEW(struct adding);
+	a->name = name;
+	a->stack = stack;
 	req_keep(r, a, adding_free);
 	if (!req_decode(r, &request_schema, &a->request))
 		req_change(r, add, added);
+}
+
+void api_mesh_user_add(struct req *r)
+{
+	begin_adding(r, r->arg[0], NULL);
+}
+
+static bool is_stack_name(const char *name)
+{
+	if (!isalnum((unsigned char)*name) || strlen(name) >= sizeof((struct api_client){ 0 }.stack))
+		return false;
+
+	for (const char *p = name; *p; p++)
+		if (!isalnum((unsigned char)*p) && !strchr("_-", *p))
+			return false;
+	return true;
+}
+
+/* This is a route of its own, because version 0.5.0 would ignore another member of the body, and give all rights. */
+void api_mesh_stack_user_add(struct req *r)
+{
+	if (is_stack_name(r->arg[0]))
+		begin_adding(r, r->arg[1], r->arg[0]);
+	else
+		req_error(r, 400, "invalid stack name: \"%.80s\"", r->arg[0]);
 }
 
 static int drop(struct req *r, struct store_tx *tx, struct mesh_err *err)

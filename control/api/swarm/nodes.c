@@ -35,19 +35,40 @@ static void write_node(struct jw *w, const struct store *, const void *obj, uint
 	md_json_write(w, &md_node_schema, &n);
 }
 
+/* Clients need this much to show the progress of an update, and where tasks run. */
+static void write_node_for_stack(struct jw *w, const struct store *, const void *obj, uint64_t)
+{
+	const struct md_node *n = obj;
+	const struct md_node shown = {
+		.meta = n->meta,
+		.spec = { .role = n->spec.role, .availability = n->spec.availability },
+		.description.hostname = n->description.hostname,
+		.status.state = n->status.state,
+	};
+	md_json_write(w, &md_node_schema, &shown);
+}
+
+static list_write_fn writer_for(const struct req *r)
+{
+	return r->stack ? write_node_for_stack : write_node;
+}
+
 void api_node_list(struct req *r)
 {
+	static const struct str_map no_labels;
 	struct filters f = { 0 };
 	if (req_filters(r, node_filters, &f))
 		return;
 	struct api_local_state local;
 	api_local(r->api, &local);
-	struct list *l = list_new(STORE_NODE, write_node, local.leader);
+	struct list *l = list_new(STORE_NODE, writer_for(r), local.leader);
 	STORE_EACH(r->store, STORE_NODE, struct md_node, n) {
 		struct facts facts = {
 			n->meta.id, n->description.hostname,       md_node_role_names.names[n->spec.role],
 			"accepted", &n->description.engine.labels, &n->spec.labels
 		};
+		if (r->stack)
+			facts.engine_labels = facts.labels = &no_labels;
 		if (filters_match(&f, &facts))
 			list_add(l, n);
 	}
@@ -63,7 +84,7 @@ void api_node_inspect(struct req *r)
 		return;
 	struct api_local_state local;
 	api_local(r->api, &local);
-	write_node(&w, r->store, n, local.leader);
+	writer_for(r)(&w, r->store, n, local.leader);
 	req_reply_json(r, 200, &w);
 }
 

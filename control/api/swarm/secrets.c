@@ -4,6 +4,7 @@
 
 #include "base/core/mem.h"
 #include "control/api/common/filters.h"
+#include "control/api/common/stack_key.h"
 #include "control/api/swarm/handlers.h"
 #include "control/api/swarm/secrets.h"
 #include "control/api/swarm/versions.h"
@@ -66,7 +67,7 @@ static void list(struct req *r, enum store_kind k)
 	for (size_t i = 0; i < all.n; i++) {
 		const struct md_secret *o = all.v[i];
 		struct facts facts = { o->meta.id, o->spec.name, &o->spec.labels };
-		if (filters_match(&f, &facts))
+		if (filters_match(&f, &facts) && stack_key_sees(r, k, o))
 			list_add(l, o);
 	}
 	filters_clear(&f);
@@ -149,7 +150,10 @@ static int add(struct api *api, const struct store *s, struct store_tx *tx, stru
 
 static int build_create(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
-	return add(r->api, r->store, tx, r->data, err);
+	struct pending *p = r->data;
+	struct stack_limit limit;
+	int rc = stack_limit_secret(stack_key_limit(r, &limit), p->kind, NULL, p->spec, err);
+	return rc ? rc : add(r->api, r->store, tx, p, err);
 }
 
 void *api_secret_add(struct api *api, const struct admission *a, enum store_kind k, const json_t *spec,
@@ -157,7 +161,7 @@ void *api_secret_add(struct api *api, const struct admission *a, enum store_kind
 {
 	struct pending p = { .kind = k, .spec = sch_new(spec_schema(k)) };
 	bool refused = md_json_read(spec_schema(k), p.spec, spec, "", NULL, err) || check_spec(&p, err) ||
-	               add(api, a->store, a->tx, &p, err);
+	               stack_limit_secret(a->limit, k, NULL, p.spec, err) || add(api, a->store, a->tx, &p, err);
 	sch_free(spec_schema(k), p.spec);
 	return refused ? NULL : store_tx_edit(a->tx, k, p.id);
 }
@@ -206,6 +210,8 @@ int api_secret_relabel(const struct admission *a, enum store_kind k, const json_
 		return mesh_fail(err, MESH_E_NOT_FOUND, "%s not found", kind_text(k));
 	if (check_own(k, old, err) || md_json_read(&md_secret_spec_schema, &given, spec, "", NULL, err))
 		return MESH_E_INVALID;
+	if (stack_limit_secret(a->limit, k, old, &given, err))
+		return MESH_E_FORBIDDEN;
 	void *o = set_labels(a->tx, k, old, &given);
 	if (!sch_equal(store_kind_schema(k), o, old))
 		store_tx_touch_version(a->tx, o);
@@ -240,6 +246,11 @@ static int build_update(struct req *r, struct store_tx *tx, struct mesh_err *err
 			kind_text(p->kind), old->spec.name, old->spec.name);
 	if (spec->name && !streq(spec->name, old->spec.name))
 		return api_rpc_fail(err, MESH_E_INVALID, "InvalidArgument", "only updates to Labels are allowed");
+
+	struct stack_limit limit;
+	rc = stack_limit_secret(stack_key_limit(r, &limit), p->kind, old, spec, err);
+	if (rc)
+		return rc;
 
 	struct md_secret *changed = set_labels(tx, p->kind, old, spec);
 	if (version)

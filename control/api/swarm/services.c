@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/core/mem.h"
 #include "control/api/common/filters.h"
+#include "control/api/common/stack_key.h"
 #include "control/api/swarm/handlers.h"
 #include "control/api/swarm/versions.h"
 #include "control/api/swarm/view.h"
@@ -55,7 +56,7 @@ void api_service_list(struct req *r)
 		/* A deploy prunes what it finds by the stack's label. */
 		if (md_is_one_off(&sv->spec.labels) && filters_get(&f, "label"))
 			continue;
-		if (filters_match(&f, &facts))
+		if (filters_match(&f, &facts) && stack_key_sees(r, STORE_SERVICE, sv))
 			list_add(l, sv);
 	}
 	filters_clear(&f);
@@ -114,9 +115,16 @@ static struct pending *take_spec(struct req *r)
 	return p;
 }
 
-static struct admission admission_of(struct req *r, struct store_tx *tx)
+static struct admission admission_of(struct req *r, struct store_tx *tx, struct stack_limit *room)
 {
-	return (struct admission){ r->store, tx, &r->warnings, zone_load, r->api->ops->check_published, r->api->arg };
+	return (struct admission){ r->store,
+		                   tx,
+		                   &r->warnings,
+		                   zone_load,
+		                   r->api->ops->check_published,
+		                   r->api->arg,
+		                   .limit = stack_key_limit(r, room),
+		                   .user = r->user };
 }
 
 /* rc: of the admission, which is returned. */
@@ -130,7 +138,8 @@ static int warn_of_openings(const struct admission *a, const char *id, int rc)
 static int build_create(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
 	struct pending *p = r->data;
-	struct admission a = admission_of(r, tx);
+	struct stack_limit limit;
+	struct admission a = admission_of(r, tx, &limit);
 	versions_follow(r->store, &p->spec);
 	return warn_of_openings(&a, p->id,
 	                        admission_create_service(&a, &p->spec, r->api->ops->rng(r->api->arg), p->id, err));
@@ -161,7 +170,8 @@ static int build_update(struct req *r, struct store_tx *tx, struct mesh_err *err
 {
 	struct pending *p = r->data;
 	const struct md_service *old;
-	struct admission a = admission_of(r, tx);
+	struct stack_limit limit;
+	struct admission a = admission_of(r, tx, &limit);
 	bool previous_auth = streq(req_query(r, "registryAuthFrom"), "previous-spec");
 	const char *from = req_query(r, "registryAuthFrom"), *auth = req_header(r, "X-Registry-Auth");
 	a.by_update = (from && *from) || (auth && *auth);
@@ -174,7 +184,8 @@ static int build_update(struct req *r, struct store_tx *tx, struct mesh_err *err
 static int build_rollback(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
 	const struct md_service *old;
-	struct admission a = admission_of(r, tx);
+	struct stack_limit limit;
+	struct admission a = admission_of(r, tx, &limit);
 	int rc = find_versioned(r, &old, err);
 	return rc ? rc : warn_of_openings(&a, old->meta.id, admission_rollback_service(&a, old, err));
 }
@@ -203,7 +214,8 @@ void api_service_update(struct req *r)
 
 static int build_rollback_to(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
-	struct admission a = admission_of(r, tx);
+	struct stack_limit limit;
+	struct admission a = admission_of(r, tx, &limit);
 	const void *old;
 	int64_t number;
 	int rc = req_number(r, "to", -1, &number, err);
@@ -246,10 +258,16 @@ void api_mesh_service_rebalance(struct req *r)
 /* The service is removed at once, as in the engine. The orchestrator then stops and removes its tasks. */
 static int build_remove(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
-	const void *sv;
-	int rc = api_find(r, STORE_SERVICE, &sv, err);
+	struct stack_limit limit;
+	const void *found;
+	int rc = api_find(r, STORE_SERVICE, &found, err);
+	if (rc)
+		return rc;
+
+	const struct md_service *sv = found;
+	rc = stack_limit_service(stack_key_limit(r, &limit), r->store, &sv->spec, NULL, err);
 	if (!rc)
-		store_tx_delete(tx, STORE_SERVICE, ((const struct md_meta *)sv)->id);
+		store_tx_delete(tx, STORE_SERVICE, sv->meta.id);
 	return rc;
 }
 

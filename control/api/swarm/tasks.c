@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/core/mem.h"
 #include "control/api/common/filters.h"
+#include "control/api/common/stack_key.h"
 #include "control/api/swarm/handlers.h"
 #include "control/api/swarm/view.h"
 #include "control/manager/orchestrator/updates/replace.h"
@@ -126,8 +127,9 @@ static void write_task(struct jw *w, const struct store *s, const void *task, ui
 }
 
 /* Chooses the shortest list of tasks that contains all matches. */
-static struct list *list_tasks(const struct store *s, const struct filters *f)
+static struct list *list_tasks(const struct req *r, const struct filters *f)
 {
+	const struct store *s = r->store;
 	const struct str_list *services = filters_get(f, "service"), *nodes = filters_get(f, "node");
 	struct store_list all = store_all(s, STORE_TASK);
 	if (services && services->n == 1)
@@ -136,7 +138,7 @@ static struct list *list_tasks(const struct store *s, const struct filters *f)
 		all = store_tasks_of_node(s, nodes->v[0]);
 	struct list *l = list_new(STORE_TASK, write_task, filters_get(f, "_up-to-date") ? FOR_PROGRESS : 0);
 	for (size_t i = 0; i < all.n; i++)
-		if (task_matches(f, s, all.v[i]))
+		if (task_matches(f, s, all.v[i]) && stack_key_sees(r, STORE_TASK, all.v[i]))
 			list_add(l, all.v[i]);
 	return l;
 }
@@ -155,7 +157,7 @@ void api_task_list(struct req *r)
 	if (rc) {
 		req_fail(r, rc, &err);
 	} else {
-		req_reply_list(r, list_tasks(r->store, &f));
+		req_reply_list(r, list_tasks(r, &f));
 	}
 	filters_clear(&f);
 }

@@ -297,10 +297,31 @@ static void write_runtime(struct jw *w, const struct agent *a)
 	jw_kstr(w, "DefaultRuntime", api_runtime_name(a));
 }
 
+/* Before a deploy, clients ask whether the node is a manager. */
+static void answer_stack_key(struct req *r, const struct api_local_state *l)
+{
+	struct jw w = jw_begin('{');
+	jw_kstr(&w, "Name", l->hostname);
+	jw_kstr(&w, "OSType", "linux");
+	jw_kstr(&w, "ServerVersion", ENGINE_VERSION);
+	jw_kstr(&w, "MeshdVersion", mesh_version);
+	jw_kopen(&w, "Swarm", '{');
+	jw_kstr(&w, "NodeID", l->node_id);
+	jw_kstr(&w, "LocalNodeState", l->state);
+	jw_kbool(&w, "ControlAvailable", l->manager);
+	jw_close(&w, '}');
+	req_reply_close(r, 200, &w);
+}
+
 void api_info(struct req *r)
 {
 	struct api_local_state l;
 	api_local(r->api, &l);
+	if (r->stack) {
+		answer_stack_key(r, &l);
+		return;
+	}
+
 	struct jw w = jw_begin('{');
 	jw_kstr(&w, "ID", l.node_id && *l.node_id ? l.node_id : l.hostname);
 	write_counts(&w, r->api);

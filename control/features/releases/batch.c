@@ -3,6 +3,7 @@
 
 #include "control/features/releases/history.h"
 #include "control/manager/admission/service_spec.h"
+#include "control/manager/admission/stack_limits.h"
 #include "control/model/labels/idle_labels.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/secret.h"
@@ -157,6 +158,19 @@ static bool admit(const struct stage *st, struct batch_item *item, struct candid
 	return true;
 }
 
+static bool remove_service(const struct stage *st, struct batch_item *item, const struct md_service *old)
+{
+	struct mesh_err err = { 0 };
+	if (stack_limit_service(st->a.limit, st->draft, &old->spec, NULL, &err)) {
+		strs_add(&item->errors, err.msg);
+		return false;
+	}
+
+	store_draft_remove(st->draft, STORE_SERVICE, old->meta.id);
+	store_tx_delete(st->a.tx, STORE_SERVICE, old->meta.id);
+	return true;
+}
+
 bool batch_admit(const struct stage *st, struct batch *b)
 {
 	CLEAN_FREE struct candidate *all = xcalloc(b->len + 1, sizeof(*all));
@@ -168,9 +182,8 @@ bool batch_admit(const struct stage *st, struct batch *b)
 		if (b->data[i].spec) {
 			fill_spec(st, b->data[i].spec, c);
 			stage_expected(st, c);
-		} else if (c->old) {
-			store_draft_remove(st->draft, STORE_SERVICE, c->old->meta.id);
-			store_tx_delete(st->a.tx, STORE_SERVICE, c->old->meta.id);
+		} else if (c->old && !remove_service(st, &b->data[i], c->old)) {
+			admitted = false;
 		}
 	}
 

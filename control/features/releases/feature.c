@@ -7,6 +7,7 @@
 #include "control/features/releases/rollout.h"
 #include "control/features/releases/start.h"
 #include "control/manager/orchestrator/step/agenda.h"
+#include "control/manager/admission/stack_limits.h"
 #include "control/manager/orchestrator/step/state.h"
 #include "control/model/stacks/history.h"
 
@@ -109,8 +110,13 @@ static void after_step(struct feature_ctx *c)
 		if (!r)
 			continue;
 
+		const struct stack_limit limit = { .stack = r->stack, .before = orch->s };
 		const struct stage st = {
-			.a = { .store = draft, .tx = orch->tx, .load_zone = any_zone },
+			.a = { .store = draft,
+			       .tx = orch->tx,
+			       .load_zone = any_zone,
+			       .limit = r->limited ? &limit : NULL,
+			       .user = r->author },
 			.draft = draft,
 			.rng = orch->rng,
 			.stack = r->stack,

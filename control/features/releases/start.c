@@ -121,7 +121,7 @@ static void choose(const struct choice *c, enum removals removals, struct batch 
 
 		const struct md_service *svc = stack_service(c->st->draft, c->r->stack, step->name);
 		bool due = is_last_batch || removals == REMOVE_ALL || needs_volume_of(b, svc);
-		if (due && !hold_for_job(c, step))
+		if (due && !map_has(&c->refused, step->name) && !hold_for_job(c, step))
 			vec_push(b, ((struct batch_item){ .name = step->name }));
 	}
 }

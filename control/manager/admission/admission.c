@@ -9,6 +9,7 @@
 #include "control/manager/admission/rpc_error.h"
 #include "control/manager/admission/service_spec.h"
 #include "control/manager/admission/spec_faults.h"
+#include "control/manager/admission/stack_limits.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/cron.h"
 #include "control/model/stacks/history.h"
@@ -87,6 +88,36 @@ static bool is_from_file(const struct md_service_spec *given)
 	return !given->task.runtime || !*given->task.runtime;
 }
 
+/* Unlike the other checks, this one may have several errors. all: see admission_note. */
+static int check_limit(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
+                       struct str_list *all, struct mesh_err *err)
+{
+	CLEAN_STRS struct str_list refusals = { 0 };
+	if (!a->limit)
+		return 0;
+
+	struct stack_limit limit = *a->limit;
+	limit.refusals = &refusals;
+	int rc = stack_limit_service(&limit, a->store, old ? &old->spec : NULL, spec, err);
+	for (size_t i = 0; i < refusals.n; i++) {
+		if (all)
+			strs_add_once(all, refusals.v[i]);
+		if (a->limit->refusals)
+			strs_add_once(a->limit->refusals, refusals.v[i]);
+	}
+	return rc;
+}
+
+/* Every change ends here. Features may have changed the spec since it was checked, for example to keep a mount. */
+static int finish(const struct admission *a, struct md_service *sv, const struct md_service *old, struct mesh_err *err)
+{
+	bool new_entry = !old || !md_same_but_credentials(&old->spec, &sv->spec);
+	if (new_entry && store_level(a->store) >= STORE_LEVEL_PRIVATE)
+		str_set(&sv->spec_user, streq(a->user, "") ? NULL : a->user);
+	store_tx_touch_version(a->tx, sv);
+	return check_limit(a, &sv->spec, old, NULL, err);
+}
+
 /* Checks the spec against the present store. old: NULL for a new service. all: see admission_note. */
 static int check_all(const struct admission *a, struct md_service_spec *spec, const struct md_service *old,
                      struct str_list *all, struct mesh_err *err)
@@ -99,6 +130,8 @@ static int check_all(const struct admission *a, struct md_service_spec *spec, co
 	warn_of_labels(a, spec);
 	if (!rc)
 		rc = service_spec_resolve(a->store, spec, err);
+	if (!rc)
+		rc = check_limit(a, spec, old, all, err);
 	if (!rc)
 		rc = admission_check_parts(a->store, spec, self, all, err);
 	if (!rc)
@@ -167,7 +200,7 @@ int admission_create_service(const struct admission *a, const struct md_service_
 	FEATURE_CALL(admitted, a, SPEC_CREATED, sv, NULL);
 	if (is_job(sv))
 		md_job_renew(sv, 0, store_tx_now(a->tx), false);
-	return 0;
+	return finish(a, sv, NULL, err);
 }
 
 /* Registry credentials that the request omits stay as they were. */
@@ -300,7 +333,7 @@ int admission_update_service(const struct admission *a, const struct md_service 
 		if (a->rolls_back)
 			begin_undoing(a, sv, old);
 		FEATURE_CALL(admitted, a, origin, sv, old);
-		store_tx_touch_version(a->tx, sv);
+		rc = finish(a, sv, old, err);
 	}
 	return rc;
 }
@@ -340,8 +373,7 @@ static int go_back(const struct admission *a, struct md_service *sv, const struc
 		return rc;
 	changed_job(sv, &old->spec, store_tx_now(a->tx));
 	FEATURE_CALL(admitted, &back, SPEC_ROLLED_BACK, sv, old);
-	store_tx_touch_version(a->tx, sv);
-	return 0;
+	return finish(a, sv, old, err);
 }
 
 int admission_rollback_service(const struct admission *a, const struct md_service *old, struct mesh_err *err)

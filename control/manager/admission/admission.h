@@ -10,6 +10,8 @@
 #include "control/model/calendar/zone.h"
 #include "control/manager/store/store.h"
 
+struct stack_limit;
+
 struct admission {
 	const struct store *store;
 	struct store_tx *tx;
@@ -22,6 +24,8 @@ struct admission {
 	bool by_release; /* a step of a release makes the change, and no client */
 	bool rolls_back; /* The service returns to a spec that it has had. */
 	bool from_file;  /* The client has made the spec, and has not read it. Admission sets this itself. */
+	const struct stack_limit *limit; /* stack_limits.h; NULL: an administrator asks */
+	const char *user;                /* for the service's history; may be NULL */
 };
 
 /* A spec without a name gets a random one. id: of the new service. */

@@ -5,6 +5,7 @@
 
 #include "base/core/mem.h"
 #include "control/manager/store/emitted.h"
+#include "control/manager/store/user.h"
 
 /* ---- checks ---- */
 
@@ -139,7 +140,9 @@ int store_apply(struct store *s, uint64_t index, const void *cmd, size_t n, stru
 		struct store_events evs = { 0 };
 		for (size_t i = 0; i < c.len; i++)
 			change_apply(s, index, &c.data[i], &evs);
+		s->user = *c.user ? c.user : NULL;
 		store_emit(s, &evs);
+		s->user = NULL;
 	}
 	store_command_fini(&c);
 	return rc;
@@ -192,4 +195,9 @@ const struct store_event *store_emitted(const struct store *s, size_t *n)
 {
 	*n = s->calling->len;
 	return s->calling->data;
+}
+
+const char *store_emitting_user(const struct store *s)
+{
+	return s->user;
 }

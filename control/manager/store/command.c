@@ -53,11 +53,25 @@ static const char *change_decode(struct rd *r, struct store_change *c)
 	return c->id[0] ? store_unreadable(c->kind, c->obj) : "object without an id";
 }
 
+static bool user_decode(struct rd *r, char user[STORE_USER_MAX + 1])
+{
+	uint64_t n = rd_varint(r);
+	const uint8_t *p = n <= STORE_USER_MAX ? rd_bytes(r, n) : NULL;
+	if (p)
+		memcpy(user, p, n);
+	return p != NULL;
+}
+
 int store_command_decode(const void *p, size_t n, struct store_command *cmd, struct mesh_err *err)
 {
 	struct rd r = rd_of(p, n);
 	*cmd = (struct store_command){ 0 };
 	unsigned version = rd_u8(&r);
+	if (version == (STORE_COMMAND_VERSION | STORE_COMMAND_NAMES_USER)) {
+		version = STORE_COMMAND_VERSION;
+		if (!user_decode(&r, cmd->user))
+			return mesh_fail(err, MESH_E_CORRUPT, "store command: bad user");
+	}
 	uint64_t count = rd_varint(&r);
 	if (r.bad)
 		return mesh_fail(err, MESH_E_CORRUPT, "store command: cut short");

@@ -51,6 +51,7 @@ struct store {
 	struct VEC(struct store_gone) gone; /* replaced or deleted since the first of them; freed with the last */
 	struct VEC(struct store_watcher) watchers;
 	const struct store_events *calling; /* watchers are being called for these: no apply. Else NULL */
+	const char *user;                   /* of the command that has caused them; may be NULL */
 };
 
 /* ---- rows and indexes (store.c) ---- */
@@ -84,6 +85,9 @@ void store_emit(struct store *s, struct store_events *evs);
  *   the object by sch_encode, or for delete its id.
  */
 #define STORE_COMMAND_VERSION 1
+/* With this bit in the version, a varint length and the name of a user follow it. */
+#define STORE_COMMAND_NAMES_USER 0x80
+#define STORE_USER_MAX 64
 enum store_op { STORE_OP_CREATE = 1, STORE_OP_UPDATE, STORE_OP_DELETE };
 enum { STORE_FLAG_TOUCH = 1 << 0 };
 
@@ -96,7 +100,11 @@ struct store_change {
 	size_t bytes;  /* encoded size, set by decoding */
 	char id[MESH_ID_LEN + 1];
 };
-struct store_command VEC(struct store_change);
+struct store_command {
+	struct store_change *data;
+	size_t len, cap;
+	char user[STORE_USER_MAX + 1];
+};
 
 void store_change_encode(const struct store_change *c, struct buf *out);
 /* MESH_E_CORRUPT or MESH_E_VERSION; cmd is empty then. */

@@ -4,10 +4,12 @@
 #include <assert.h>
 
 #include "base/core/mem.h"
+#include "control/manager/store/user.h"
 
 struct store_tx {
 	const struct store *base;
 	int64_t now;
+	char *user;
 	struct map changes[STORE_KIND_MAX]; /* id -> struct store_change */
 	struct VEC(struct store_change *) order;
 };
@@ -30,6 +32,7 @@ void store_tx_free(struct store_tx *tx)
 		free(c);
 	}
 	vec_fini(&tx->order);
+	free(tx->user);
 	for (int k = 0; k < STORE_KIND_MAX; k++)
 		map_fini(&tx->changes[k]);
 	free(tx);
@@ -189,13 +192,24 @@ const char *store_tx_newer(struct store_tx *tx)
 	return found;
 }
 
+void store_tx_set_user(struct store_tx *tx, const char *user)
+{
+	if (user && store_level(tx->base) >= STORE_LEVEL_PRIVATE)
+		str_set(&tx->user, user);
+}
+
 void store_tx_encode(struct store_tx *tx, struct buf *out)
 {
 	CLEAN_VEC struct VEC(struct store_change *) live = { 0 };
 	for (size_t i = 0; i < tx->order.len; i++)
 		if (changes_something(tx, tx->order.data[i]))
 			vec_push(&live, tx->order.data[i]);
-	buf_put_u8(out, STORE_COMMAND_VERSION);
+	buf_put_u8(out, STORE_COMMAND_VERSION | (tx->user ? STORE_COMMAND_NAMES_USER : 0));
+	if (tx->user) {
+		size_t n = strnlen(tx->user, STORE_USER_MAX);
+		buf_put_varint(out, n);
+		buf_put(out, tx->user, n);
+	}
 	buf_put_varint(out, live.len);
 	for (size_t i = 0; i < live.len; i++) {
 		struct store_change *c = live.data[i];

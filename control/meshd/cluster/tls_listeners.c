@@ -22,6 +22,8 @@ static void enter(void *arg, int fd, const struct md_user *who)
 	struct api_client client = { .read_only = who && who->read_only };
 	if (who)
 		snprintf(client.name, sizeof(client.name), "%s", who->name);
+	if (who && who->stack)
+		snprintf(client.stack, sizeof(client.stack), "%s", who->stack);
 	api_serve(m->api, fd, &client);
 }
 

@@ -13,6 +13,7 @@
 #include "control/model/labels/egress.h"
 #include "control/model/labels/hosts.h"
 #include "control/model/labels/peers.h"
+#include "control/model/labels/known.h"
 #include "control/model/labels/pod.h"
 #include "control/model/labels/publish.h"
 #include "control/model/labels/ready.h"
@@ -583,6 +584,11 @@ static const struct {
 	{ MD_LABEL_HTTP_HOST, on_group },
 	{ MD_LABEL_HTTP_PATH, on_group }, /* md_http_parse knows the rest of this group */
 };
+
+const char *md_known_label_at(size_t i)
+{
+	return i < ARRAY_SIZE(known) ? known[i].label : NULL;
+}
 
 /* The labels below mesh.autoscale say something about it. */
 static int check_autoscale(const struct str_map *labels, struct md_autoscale *a, struct mesh_err *err)

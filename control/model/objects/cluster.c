@@ -69,7 +69,8 @@ SCHEMA(SF(1, STR, "Name", name, SCH_ALWAYS),
        SF(3, TIME, "CreatedAt", created_at, SCH_ALWAYS),
        SF(4, TIME, "ExpiresAt", expires_at, SCH_ALWAYS),
        SF(5, BYTES, "key", key, SCH_INTERNAL),
-       SF(6, BOOL, "OldRoot", old_root, 0));
+       SF(6, BOOL, "OldRoot", old_root, 0),
+       SF(7, STR, "Stack", stack, SCH_SINCE(25)));
 #undef T
 
 #define T md_cluster

@@ -52,6 +52,7 @@ struct md_past_manager { /* a removed node that may still have a valid manager c
 struct md_user { /* somebody who may use the API from other machines */
 	char *name;
 	bool read_only;
+	char *stack; /* The user may act only in this stack; NULL: in the whole cluster. */
 	int64_t created_at, expires_at;
 	struct bytes key; /* public key of the only valid certificate, SubjectPublicKeyInfo */
 	bool old_root;    /* another root signs by now: the certificate ends with the rotation */

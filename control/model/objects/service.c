@@ -91,7 +91,8 @@ static SCHEMA(SF(1, STRS, "ports", ports, SCH_SINCE(24)));
 #undef T
 
 #define T md_earlier_spec
-static SCHEMA(SF(1, U64, "number", number, 0), SF(2, I64, "since", since, 0), SF(3, BYTES, "spec", spec, 0));
+static SCHEMA(SF(1, U64, "number", number, 0), SF(2, I64, "since", since, 0), SF(3, BYTES, "spec", spec, 0),
+              SF(4, STR, "user", user, SCH_SINCE(25)));
 #undef T
 
 #define T md_service
@@ -111,6 +112,7 @@ SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(17, STRS, "mounted_files", mounted_files, SCH_INTERNAL),
        SF(14, U64, "spec_number", spec_number, SCH_INTERNAL),
        SF(15, I64, "spec_since", spec_since, SCH_INTERNAL),
+       SF(40, STR, "spec_user", spec_user, SCH_INTERNAL | SCH_SINCE(25)),
        SF_PTR(16, "ready_before", ready_before, md_ready_before, SCH_INTERNAL),
        SF_PTR(31, "reached", reached, md_reached, SCH_INTERNAL | SCH_SINCE(24)));
 #undef T

@@ -112,6 +112,7 @@ struct md_earlier_spec { /* history.h */
 	uint64_t number;
 	int64_t since;
 	struct bytes spec; /* an encoded struct md_service_spec */
+	char *user;
 };
 struct md_service {
 	struct md_meta meta;
@@ -132,6 +133,7 @@ struct md_service {
 	int64_t spec_since;                       /* internal */
 	struct md_ready_before *ready_before;     /* internal: NULL outside updates */
 	struct md_reached *reached;               /* internal: NULL if no ports were recorded, as by 0.5.0 */
+	char *spec_user;                          /* internal: who has asked for the spec; NULL: not known */
 };
 
 extern const struct sch_enum md_failure_action_names, md_update_order_names, md_update_state_names;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/stacks/history.h"
 
+#include "base/core/mem.h"
+
 static uint64_t present_number(const struct md_service *s)
 {
 	return s->spec_number ?: 1;
@@ -66,6 +68,7 @@ static void make_room(struct md_service *s, const struct md_service_spec *presen
 		size_t i = least_needed(s, present);
 		bytes -= s->earlier.v[i].spec.n;
 		bytes_set(&s->earlier.v[i].spec, NULL, 0);
+		free(s->earlier.v[i].user);
 		memmove(s->earlier.v + i, s->earlier.v + i + 1, (--s->earlier.n - i) * sizeof(*s->earlier.v));
 	}
 }
@@ -76,6 +79,7 @@ void md_history_keep(struct md_service *s, const struct md_service_spec *next, i
 	s->spec_number = present_number(s);
 	if (!md_same_but_credentials(&s->spec, next)) {
 		md_history_append(s, &s->spec, s->spec_number++, s->spec_since);
+		s->earlier.v[s->earlier.n - 1].user = TAKE(s->spec_user);
 		s->spec_since = now;
 	}
 	make_room(s, next);
@@ -94,13 +98,16 @@ void md_history_read(const struct md_service *s, struct md_history *out)
 	for (size_t i = 0; i < s->earlier.n && out->n < MD_HISTORY_MAX - 1; i++) {
 		const struct md_earlier_spec *stored = &s->earlier.v[i];
 		struct md_history_entry *e = &out->v[out->n];
-		*e = (struct md_history_entry){ .number = stored->number, .since = stored->since };
+		*e = (struct md_history_entry){ .number = stored->number,
+			                        .since = stored->since,
+			                        .user = stored->user };
 		if (sch_decode(&md_service_spec_schema, &e->spec, stored->spec.p, stored->spec.n))
 			sch_clear(&md_service_spec_schema, &e->spec);
 		else
 			out->n++;
 	}
 	add_copy(out, &s->spec, present_number(s), present_since(s));
+	out->v[out->n - 1].user = s->spec_user;
 }
 
 void md_history_fini(struct md_history *h)

@@ -23,7 +23,8 @@ void md_history_append(struct md_service *s, const struct md_service_spec *spec,
 struct md_history {
 	struct md_history_entry {
 		uint64_t number;
-		int64_t since; /* 0: not known */
+		int64_t since;    /* 0: not known */
+		const char *user; /* It belongs to the service; NULL: not known. */
 		struct md_service_spec spec;
 	} v[MD_HISTORY_MAX];
 	size_t n;

@@ -49,6 +49,7 @@ SCHEMA(SF_OBJ(1, "", meta, md_meta, SCH_INLINE | SCH_READONLY),
        SF(16, STR, "ImagesFrom", images_from, SCH_SINCE(25)),
        SF(17, BOOL, "OwnBuilds", own_builds, SCH_SINCE(25)),
        SF(40, STRS, "warned", warned, SCH_INTERNAL | SCH_SINCE(25)),
+       SF(30, BOOL, "Limited", limited, SCH_SINCE(25)),
        SF_LIST(14, "Services", steps, md_release_step, SCH_ALWAYS));
 #undef T
 

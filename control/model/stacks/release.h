@@ -57,6 +57,7 @@ struct md_release {
 	char *message;
 	int64_t ended_at;
 	int64_t timeout; /* how long it waits without progress; 0: the defaults */
+	bool limited;    /* A stack's key or a push has made it, so its later steps have their limits too. */
 	bool has_source;
 	bool only_scales;
 	bool unchanged; /* it has only another commit, other files or other credentials than the one before */

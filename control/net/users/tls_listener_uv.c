@@ -37,6 +37,7 @@ struct visit {
 	uint8_t key[ECDSA_SPKI_BYTES]; /* of the user */
 	int inside;                    /* the number of the descriptor that the HTTP server has got */
 	bool read_only;
+	char stack[64];
 	bool entered;  /* the HTTP server serves it */
 	char from[64]; /* address of the client */
 };
@@ -154,6 +155,7 @@ static void on_open(void *arg, int fd, const struct monitor_event *done)
 	(void)uv_timer_start(&v->timer, on_timer, left_ms > 0 ? (uint64_t)left_ms : 0, 0);
 	memcpy(v->key, done->key, sizeof(v->key));
 	v->read_only = who->read_only;
+	snprintf(v->stack, sizeof(v->stack), "%s", who->stack ?: "");
 	v->entered = true;
 	tls_process_keep(v->process);
 	v->listener->ops->enter(v->listener->arg, fd, who);
@@ -343,7 +345,7 @@ void tls_listener_check_all(struct tls_listener *l)
 		if (!v->entered)
 			continue;
 		const struct md_user *who = user_of(l, v->key, "", NULL);
-		if (!who || who->read_only != v->read_only)
+		if (!who || who->read_only != v->read_only || !streq(who->stack, v->stack))
 			visit_close(v);
 	}
 }

@@ -13,6 +13,7 @@
 #include "control/manager/admission/checks.h"
 #include "control/manager/admission/service_spec.h"
 #include "control/manager/admission/spec_faults.h"
+#include "control/manager/admission/stack_limits.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/network.h"
@@ -26,6 +27,7 @@ struct attempt {
 	struct req *r;
 	const json_t *body;
 	struct release_draft draft;
+	struct str_list refusals;                 /* These errors are about what only an administrator may do. */
 	json_t *errors, *warnings, *notes, *kept; /* Each is an array of objects with Kind, Name and Message. */
 };
 
@@ -229,12 +231,9 @@ static void draft_network(struct attempt *t, const struct step *step)
 		strs_add(&t->draft.plan.networks, request);
 }
 
-static const char *author_of(const struct attempt *t)
+static const char *author_of(const struct req *r)
 {
-	const struct api_client *client = t->r->client;
-	if (client && *client->name)
-		return client->name;
-	return body_text(t->body, "Author");
+	return r->user ?: body_text(r->json, "Author");
 }
 
 static void read_origin_of_images(struct attempt *t)
@@ -251,10 +250,11 @@ static void read_draft(struct attempt *t)
 {
 	t->draft.release = (struct md_release){
 		.stack = xstrdup(t->r->arg[0]),
-		.author = xstrdup(author_of(t)),
+		.author = xstrdup(author_of(t->r)),
 		.commit = xstrdup(body_text(t->body, "Commit")),
 		.rollback_of = (uint64_t)body_number(t->body, "RollbackOf"),
 		.timeout = body_number(t->body, "Timeout"),
+		.limited = t->r->stack && store_level(t->r->store) >= STORE_LEVEL_PRIVATE,
 	};
 	read_origin_of_images(t);
 	t->draft.plan.source = json_dumps(json_object_get(t->body, "Source"), JSON_COMPACT);
@@ -282,9 +282,11 @@ static void add_placeholder(const struct stage *trial, const struct step *step)
 	if (step->kind == STORE_NETWORK) {
 		struct md_network *network = object;
 		str_set(&network->spec.name, step->name);
+		smap_set(&network->spec.labels, MD_LABEL_STACK, trial->stack);
 	} else {
 		struct md_secret *secret_or_config = object;
 		str_set(&secret_or_config->spec.name, step->name);
+		smap_set(&secret_or_config->spec.labels, MD_LABEL_STACK, trial->stack);
 	}
 	store_draft_put(trial->draft, step->kind, object);
 }
@@ -303,6 +305,12 @@ static int check_kept_network(const struct store *s, const struct step *step, st
 	return spec_refuse_network(&added, false, err);
 }
 
+static int check_removal(const struct admission *a, const struct step *step, struct mesh_err *err)
+{
+	const struct md_secret *o = store_by_name(a->store, step->kind, step->name);
+	return o ? stack_limit_secret(a->limit, step->kind, o, NULL, err) : 0;
+}
+
 /* Carries out the step of a network, secret or config, and notes its error. Returns the object if it creates one. */
 static void *admit_object(struct attempt *t, const struct stage *st, const struct step *step, struct str_list *warnings)
 {
@@ -319,6 +327,8 @@ static void *admit_object(struct attempt *t, const struct stage *st, const struc
 		created = api_secret_add(t->r->api, &a, step->kind, step->spec, &err);
 	else if (step->action == MD_ACTION_KEEP && step->spec)
 		api_secret_relabel(&a, step->kind, step->spec, &err);
+	else if (step->action == MD_ACTION_REMOVE)
+		check_removal(&a, step, &err);
 
 	if (err.code)
 		note(t->errors, step->kind, step->name, err.msg);
@@ -473,8 +483,10 @@ static void answer_refused(const struct attempt *t)
 	CLEAN_FREE char *text =
 		xasprintf("%s %s: %s", body_text(first, "Kind"), body_text(first, "Name"), body_text(first, "Message"));
 
-	struct jw *w = begin_answer(t, 400);
+	struct jw *w = begin_answer(t, t->refusals.n ? 403 : 400);
 	jw_kstr(w, "message", text);
+	if (t->refusals.n)
+		jw_kstrs(w, "Forbidden", &t->refusals);
 	write_all_notes(w, t);
 }
 
@@ -575,7 +587,10 @@ static int build(struct req *r, struct store_tx *tx, struct mesh_err *err)
 
 	struct store *draft = store_draft_new(r->store);
 	struct store_tx *dry_tx = req_flag(r, "dry-run") ? store_tx_new(r->store, store_tx_now(tx)) : NULL;
+	struct stack_limit limit = { .stack = r->stack, .before = r->store };
 	const struct stage st = {
+		.a.limit = r->stack ? &limit : NULL,
+		.a.user = author_of(r),
 		.a.store = draft,
 		.a.tx = dry_tx ?: tx,
 		.a.load_zone = zone_load,
@@ -593,8 +608,10 @@ static int build(struct req *r, struct store_tx *tx, struct mesh_err *err)
 	struct attempt t = {
 		.r = r, .body = r->json, .errors = errors, .warnings = warnings, .notes = notes, .kept = kept
 	};
+	limit.refusals = &t.refusals;
 	int rc = admit(&t, &st, err);
 
+	strs_clear(&t.refusals);
 	release_draft_fini(&t.draft);
 	store_draft_free(draft);
 	store_tx_free(dry_tx);

@@ -52,6 +52,8 @@ static void api_mesh_stack_inspect(struct req *r)
 	jw_kbool(&w, "KeepsFolders", true);
 	jw_kbool(&w, "ProvesFolders", true);
 	jw_kbool(&w, "KeepsFiles", nodes_keep_files(r->store));
+	if (r->stack)
+		jw_kbool(&w, "Limited", true);
 	jw_kint(&w, "WayBack", (int64_t)stack_way_back(r->store, r->arg[0]));
 	write_drift(&w, r->store, all.len ? all.data[all.len - 1] : NULL);
 	jw_key(&w, "Warned");

@@ -8,6 +8,7 @@
 #include "control/features/volumes/copies/copies.h"
 #include "control/features/volumes/moves/loss.h"
 #include "control/features/volumes/moves/status.h"
+#include "control/manager/admission/stack_owner.h"
 #include "control/manager/scheduler/scheduler.h"
 #include "control/model/objects/service.h"
 #include "control/model/volumes/backup.h"
@@ -357,10 +358,31 @@ static void write_list(struct jw *w, const struct store *s, const struct map *re
 	listing_close(&l);
 }
 
+/* Before a deploy removes a service, meshctl looks for the data that this would leave behind. */
+static void answer_stack_key(struct req *r, const struct store *s, const struct map *records)
+{
+	struct listing l = { .s = s };
+	listing_open(&l, records);
+
+	struct jw w = jw_begin('{');
+	jw_kopen(&w, "Volumes", '[');
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
+		if (is_listed(&l, v) && stack_uses_volume(s, r->stack, v->name))
+			write_volume(&w, &l, v, 0);
+	jw_close(&w, ']');
+
+	listing_close(&l);
+	req_reply_close(r, 200, &w);
+}
+
 static void api_mesh_volume_list(struct req *r)
 {
+	constexpr uint64_t nodes_ms = 5000;
 	const struct str_list none = { 0 };
-	api_collect(r, WIRE_VOLUMES_CALL, &none, write_list);
+	if (r->stack)
+		api_collect_then(r, nodes_ms, WIRE_VOLUMES_CALL, &none, answer_stack_key);
+	else
+		api_collect(r, WIRE_VOLUMES_CALL, &none, write_list);
 }
 
 /* ---- forget and use ---- */

@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/api/common/stack_key.h"
+
+#include "control/api/access/stack_routes.h"
+#include "control/api/common/handler.h"
+#include "control/manager/admission/stack_owner.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
+
+#define IMAGE_ID_DIGITS 64
+
+static const struct store *store_of(const struct req *r)
+{
+	const struct store *s = r->api->ops->store(r->api->arg);
+	return s && store_cluster(s) ? s : NULL;
+}
+
+static enum stack_access access_of(const struct req *r)
+{
+	return stack_access_of(r->route->method, r->route->pattern);
+}
+
+/* Nobody can guess a whole id, and the key learns only those of its own images. */
+static bool is_image_id(const char *image)
+{
+	if (!starts_with(image, "sha256:"))
+		return false;
+
+	const char *digits = image + strlen("sha256:");
+	return strspn(digits, "0123456789abcdef") == IMAGE_ID_DIGITS && !digits[IMAGE_ID_DIGITS];
+}
+
+static int check_path(const struct req *r, struct mesh_err *err)
+{
+	const struct store *s = store_of(r);
+	const char *name = r->arg[0];
+	if (!s)
+		return api_not_manager(r->api, err);
+
+	enum stack_access access = access_of(r);
+	if (access == STACK_NAMED && !streq(name, r->stack))
+		return mesh_fail(err, MESH_E_FORBIDDEN, "this key is for stack %s, and not for %.80s", r->stack, name);
+	if (access == STACK_IMAGE && !is_image_id(name) && !stack_has_repository(s, r->stack, name))
+		return mesh_fail(err, MESH_E_FORBIDDEN, "stack %s has no image of the repository of %.200s", r->stack,
+		                 name);
+	return 0;
+}
+
+bool stack_key_refuse_path(struct req *r)
+{
+	struct mesh_err err = { 0 };
+	int rc = r->stack ? check_path(r, &err) : 0;
+	if (rc)
+		req_fail(r, rc, &err);
+	return rc != 0;
+}
+
+static int check_entry(const struct store *s, const char *service, const struct str_map *labels,
+                       const struct md_task_spec *task, struct mesh_err *err)
+{
+	CLEAN_FREE char *privilege = stack_privilege(s, labels, task);
+	if (privilege)
+		return mesh_fail(err, MESH_E_FORBIDDEN,
+		                 "%s: only an administrator may enter the tasks of service %s, which has this",
+		                 privilege, service);
+	return 0;
+}
+
+static int check_task_entry(const struct store *s, const struct md_task *t, struct mesh_err *err)
+{
+	return check_entry(s, t->service_name, &t->service_labels, &t->spec, err);
+}
+
+/* During an update, tasks may still have a privilege that the service has lost. */
+static int check_service_entry(const struct store *s, const struct md_service *svc, struct mesh_err *err)
+{
+	struct store_list tasks = store_tasks_of_service(s, svc->meta.id);
+	int rc = check_entry(s, svc->spec.name, &svc->spec.labels, &svc->spec.task, err);
+
+	for (size_t i = 0; !rc && i < tasks.n; i++)
+		if (!md_task_ended(tasks.v[i]))
+			rc = check_task_entry(s, tasks.v[i], err);
+	return rc;
+}
+
+int stack_key_check(const struct req *r, enum store_kind k, const void *obj, struct mesh_err *err)
+{
+	if (!r->stack || k == STORE_NODE) /* The routes of nodes show a key only their names and states. */
+		return 0;
+	const struct store *s = store_of(r);
+	if (!s)
+		return api_not_manager(r->api, err);
+
+	enum stack_access access = access_of(r);
+	bool allowed = access == STACK_READS ? stack_sees(s, r->stack, k, obj) : stack_owns(s, r->stack, k, obj);
+	if (!allowed)
+		return mesh_fail(err, MESH_E_FORBIDDEN,
+		                 "%s %.200s does not belong to stack %s, so it needs an administrator",
+		                 store_kind_name(k), r->arg[0], r->stack);
+
+	if (access != STACK_ENTERS)
+		return 0;
+	return k == STORE_TASK ? check_task_entry(s, obj, err) : check_service_entry(s, obj, err);
+}
+
+bool stack_key_refuse_task(struct req *r, const struct md_task *t)
+{
+	struct mesh_err err = { 0 };
+	int rc = stack_key_check(r, STORE_TASK, t, &err);
+	if (rc)
+		req_fail(r, rc, &err);
+	return rc != 0;
+}
+
+bool stack_key_sees(const struct req *r, enum store_kind k, const void *obj)
+{
+	if (!r->stack)
+		return true;
+
+	const struct store *s = store_of(r);
+	return s && stack_sees(s, r->stack, k, obj);
+}
+
+const struct stack_limit *stack_key_limit(const struct req *r, struct stack_limit *room)
+{
+	*room = (struct stack_limit){ .stack = r->stack, .before = r->store };
+	return r->stack ? room : NULL;
+}
