@@ -216,9 +216,9 @@ const struct command stack_follow_command = {
 	.name = "follow",
 	.usage = "[URL] STACK",
 	.summary = "Build and deploy a stack at each push to a git repository",
-	.more = "Whoever can push to the branch controls the nodes. A URL replaces all settings. Without one,\n"
-		"only the named settings change, and the branch is deployed now, also after a rollback or\n"
-		"a failed build.",
+	.more = "A URL replaces all settings, and deploys the branch's present commit with all rights. Later\n"
+		"commits have the limits of a stack's key. Without a URL, only the named settings change, and\n"
+		"the branch is deployed now, also after a rollback or a failed build.",
 	FLAGS(follow_flags),
 	.run = run_follow,
 	.min = 1,
@@ -227,6 +227,38 @@ const struct command stack_follow_command = {
 	.example = "  meshctl stack follow https://git.example.org/shop.git --branch main -c stack.yml shop\n"
 		   "  meshctl stack follow --env TAG=2 shop\n"
 		   "  meshctl stack follow shop",
+};
+
+/* ---- approve ---- */
+
+static int run_approve(struct cli *c, struct mesh_err *err)
+{
+	const char *stack = c->args[1];
+	CLEAN_FREE char *commit = url_dup(c->args[0]);
+	int rc = check_name(stack, err);
+
+	if (rc)
+		return rc;
+	rc = api_post(c, NULL, NULL, err, PATH "/approve?commit=%s", stack, commit);
+	return rc || flag_bool(c, "detach") ? rc : await_release(c, stack, err);
+}
+
+static const struct flag approve_flags[] = {
+	{ "detach", 'd', F_BOOL, NULL, NULL, "Do not wait until the release has ended" },
+};
+
+const struct command stack_approve_command = {
+	.name = "approve",
+	.usage = "COMMIT STACK",
+	.summary = "Deploy a waiting commit of a followed branch",
+	.more = "A commit waits if it asks for more than its stack has, such as a port or a path of the nodes.\n"
+		"Review it first: it is deployed with all rights. Later commits keep what it has got.",
+	FLAGS(approve_flags),
+	.run = run_approve,
+	.min = 2,
+	.max = 2,
+	.comp = "stack",
+	.example = "  meshctl stack approve ad6caf19fa1f shop",
 };
 
 /* ---- following ---- */

@@ -27,7 +27,9 @@ struct deploy {
 	const json_t *job;
 	const char *stack, *commit;
 	struct repository *files;
-	json_t *bases; /* All builds append the names of their base images. */
+	json_t *bases;     /* All builds append the names of their base images. */
+	json_t *built;     /* These are the names that the commit's builds give. */
+	json_t *forbidden; /* It gets what only an administrator may do. It is NULL if the commit is approved. */
 };
 
 /* ---- what the loader sees ---- */
@@ -90,6 +92,80 @@ static int place_build(const struct deploy *d, json_t *build, struct mesh_err *e
 	return 0;
 }
 
+/* ---- limits ---- */
+
+static char *repository_of(const char *image)
+{
+	char *name = xstrndup(image, strcspn(image, "@"));
+	char *last = strrchr(name, '/') ?: name;
+
+	last[strcspn(last, ":")] = '\0';
+	return name;
+}
+
+/* A further tag may be another stack's in the same repository, so it must be known, or name the commit. */
+static bool may_build(const struct deploy *d, const char *image, bool further)
+{
+	CLEAN_FREE char *wanted = repository_of(image);
+
+	EACH(one, jo(d->job, "MayBuild")) {
+		CLEAN_FREE char *allowed = repository_of(js(one, ""));
+		bool tag_fits = !further || streq(js(one, ""), image) || strstr(image, d->commit);
+		if (streq(allowed, wanted) && tag_fits)
+			return true;
+	}
+	return false;
+}
+
+static void note_build(const struct deploy *d, const json_t *service, const char *image, bool further)
+{
+	json_array_append_new(d->built, json_string(image));
+	if (d->forbidden && !may_build(d, image, further))
+		json_array_append_new(
+			d->forbidden,
+			json_sprintf("services.%s.build (%s): only an administrator may begin to build this",
+		                     js(service, "key"), image));
+}
+
+/* A build runs on the leader and moves a tag there, so it is checked before the release is. */
+static int check_builds(const struct deploy *d, const json_t *plan, struct mesh_err *err)
+{
+	EACH(service, jo(plan, "services")) {
+		const json_t *build = jo(service, "build");
+		if (!build)
+			continue;
+
+		note_build(d, service, js(build, "image"), false);
+		EACH(tag, jo(build, "tags"))
+			note_build(d, service, js(tag, ""), true);
+
+		/* Such a build would join the network of any container of the leader. */
+		if (d->forbidden && starts_with(js(build, "network"), "container:"))
+			json_array_append_new(
+				d->forbidden,
+				json_sprintf("services.%s.build.network: only an administrator may set this",
+			                     js(service, "key")));
+	}
+	return json_array_size(d->forbidden) ? mesh_fail(err, MESH_E_FORBIDDEN, "a build needs an administrator") : 0;
+}
+
+/* The log gets all that the commit asks for, and the error its beginning. */
+static int ask_for_approval(const struct deploy *d, json_t *result, struct mesh_err *err)
+{
+	size_t more = json_array_size(d->forbidden) - 1;
+	CLEAN_FREE char *rest =
+		more ? xasprintf(" (and %zu more: meshctl stack following --log %s)", more, d->stack) : xstrdup("");
+
+	fprintf(stderr, "The commit waits for an administrator:\n");
+	EACH(text, d->forbidden)
+		fprintf(stderr, "  %s\n", js(text, ""));
+
+	jset(result, "Forbidden", json_true());
+	*err = (struct mesh_err){ 0 };
+	return mesh_fail(err, MESH_E_FORBIDDEN, "%.250s%s. Review the commit, then: meshctl stack approve %.12s %s",
+	                 js(json_array_get(d->forbidden, 0), ""), rest, d->commit, d->stack);
+}
+
 /* ---- the release ---- */
 
 /* Sets the logins of registries, and the author of the release. */
@@ -126,6 +202,7 @@ static int submit(const struct deploy *d, json_t *plan, json_t *source, struct m
 		.prune = jb(d->job, "Prune"),
 		.detach = true,
 		.only_admit = true,
+		.forbidden = d->forbidden,
 		.built = true,
 		.with_registry_auth = *js(d->job, "Logins"),
 	};
@@ -150,6 +227,9 @@ static int build_and_submit(const struct deploy *d, struct stack_files *in, stru
 	EACH(service, jo(plan, "services"))
 		if (jo(service, "build") && (rc = place_build(d, jo(service, "build"), err)))
 			return mesh_wrap(err, rc, "services.%s", js(service, "key"));
+	rc = check_builds(d, plan, err);
+	if (rc)
+		return rc;
 	if ((rc = log_in(d->job, err)) || (rc = stack_build(d->c, plan, err)))
 		return rc;
 	pack_fill_plan(&d->files->pack, d->stack, plan);
@@ -196,15 +276,21 @@ static int deploy(struct cli *c, const json_t *job, json_t *result, struct mesh_
 	CLEAN_CLOSE int checkout = beneath_open(AT_FDCWD, GIT_CHECKOUT, err);
 	struct repository repository = { js(job, "Stack"),    root,    checkout, jo(job, "FileSecrets"),
 		                         jo(job, "Contents"), .cli = c };
-	struct deploy d = { c, job, js(job, "Stack"), js(result, "Commit"), &repository, json_array() };
+	struct deploy d = { c, job, js(job, "Stack"), js(result, "Commit"), &repository, json_array(), json_array() };
+	JSON_CLEAN forbidden = json_array();
 	struct stack_files in = { 0 };
 
+	if (jb(job, "Limited") && !streq(js(job, "Approved"), d.commit))
+		d.forbidden = forbidden;
 	jset(result, "Bases", d.bases);
+	jset(result, "Built", d.built);
 	if (checkout < 0)
 		return checkout;
 	int rc = load_commit(&d, &in, err);
 	if (!rc)
 		rc = build_and_submit(&d, &in, err);
+	if (rc && json_array_size(forbidden))
+		rc = ask_for_approval(&d, result, err);
 	stack_files_fini(&in);
 	pack_fini(&repository.pack);
 	strs_clear(&repository.used);

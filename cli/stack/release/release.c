@@ -76,10 +76,14 @@ static int post(struct steps *s, const json_t *body, bool dry, json_t **answer, 
 	CLEAN_FREE char *path = xasprintf("/_mesh/stacks/%s/releases%s", name, dry ? "?dry-run=1" : "");
 	CLEAN_FREE char *text = json_line(body);
 	struct http_request req = { .method = "POST", .path = path, .body = text, .body_len = strlen(text) };
+	CLEAN_FREE char *limit = s->r->forbidden ? xasprintf("X-Mesh-Stack: %s\r\n", s->r->stack) : NULL;
 
+	req.headers = limit;
 	json_decref(TAKE(*answer));
 	int rc = api_call_refusable(s->c, &req, answer, err);
 	take_notes(s, *answer);
+	if (s->r->forbidden && jo(*answer, "Forbidden"))
+		json_array_extend(s->r->forbidden, jo(*answer, "Forbidden"));
 	return json_array_size(jo(*answer, "Errors")) ? 0 : rc;
 }
 

@@ -18,8 +18,10 @@ struct release_request {
 	int64_t rollback_of;
 	const json_t *prunable; /* only the services that this object has as keys are pruned; NULL: all */
 	bool prune, dry_run, detach, quiet, built, with_registry_auth;
-	bool edit;               /* the plan has the images that run, except those that were edited */
-	bool only_admit;         /* with detach: it does not even wait for depends_on */
+	bool edit;       /* the plan has the images that run, except those that were edited */
+	bool only_admit; /* with detach: it does not even wait for depends_on */
+	/* If set, the release has the limits of a stack's key, and this array gets a text for each thing that it may not do. */
+	json_t *forbidden;
 	int64_t wait_timeout_ms; /* 0: the leader's defaults */
 };
 

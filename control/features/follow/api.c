@@ -61,7 +61,7 @@ static void write_follow(struct jw *w, const struct req *r, const struct md_foll
 	char hidden[] = "only users with full rights see why";
 	if (r->read_only_user) {
 		shown.status.log = NULL;
-		if (f->status.state == MD_FOLLOW_FAILED)
+		if (f->status.state == MD_FOLLOW_FAILED || f->status.state == MD_FOLLOW_WAITING)
 			shown.status.message = hidden;
 	}
 
@@ -100,7 +100,10 @@ static int set_repository(struct req *r, struct store_tx *tx, struct mesh_err *e
 {
 	char id[MESH_ID_LEN + 1];
 	api_new_id(r->api, id);
-	return follow_set_repository(tx, r->arg[0], id, r->data, err);
+	int rc = follow_set_repository(tx, r->arg[0], id, r->data, err);
+	if (!rc)
+		follow_approve_next(tx, r->arg[0], id);
+	return rc;
 }
 
 static void reply_warnings(struct req *r)
@@ -189,6 +192,16 @@ static void api_follow_resume(struct req *r)
 	req_change(r, resume, req_reply_ok);
 }
 
+static int approve(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	return follow_approve(tx, r->arg[0], req_query(r, "commit") ?: "", err);
+}
+
+static void api_follow_approve(struct req *r)
+{
+	req_change(r, approve, req_reply_ok);
+}
+
 /* Pushes that come in at the front door do not pass here (control/features/door/node/webhooks.h). */
 static void api_follow_push(struct req *r)
 {
@@ -216,6 +229,7 @@ const struct route follow_routes[] = {
 	{ "DELETE", "/_mesh/follows/{}/repository", api_follow_repository_remove, R_MANAGER },
 	{ "POST", "/_mesh/follows/{}/settings", api_follow_settings, R_MANAGER },
 	{ "POST", "/_mesh/follows/{}/resume", api_follow_resume, R_MANAGER },
+	{ "POST", "/_mesh/follows/{}/approve", api_follow_approve, R_MANAGER },
 	{ "POST", "/_mesh/follows/{}/notify", api_follow_notify, R_MANAGER },
 	{ "DELETE", "/_mesh/follows/{}/notify", api_follow_notify_remove, R_MANAGER },
 	{ "POST", MD_PUSH_PATH "{}", api_follow_push, R_WEBHOOK },

@@ -20,7 +20,9 @@ SCHEMA(SF(1, STR, "Commit", commit, 0),
        SF(4, BOOL, "Final", final, 0),
        SF(5, STR, "log", log, SCH_INTERNAL),
        SF(6, BOOL, "Arrived", arrived, 0),
-       SF(7, STRS, "Bases", bases, 0));
+       SF(7, STRS, "Bases", bases, 0),
+       SF(8, BOOL, "Forbidden", forbidden, 0),
+       SF(9, STRS, "Built", built, 0));
 #undef T
 
 bool follow_builds(const struct md_follow_status *st)
@@ -129,6 +131,28 @@ static int put_secrets(struct jw *w, const struct store *s, const struct md_foll
 	return put_files(w, s, &r->file_secrets, err);
 }
 
+/* Earlier versions have recorded only the bases of builds, so such a stack may go on building what it runs. */
+static void list_builds(const struct store *s, const struct md_follow *f, struct str_list *out)
+{
+	strs_add_all(out, &f->status.built);
+	if (out->n || !f->status.bases.n)
+		return;
+
+	STORE_EACH(s, STORE_SERVICE, struct md_service, svc)
+		if (streq(smap_get(&svc->spec.labels, MD_LABEL_STACK), f->stack) && svc->spec.task.container)
+			strs_add_once(out, svc->spec.task.container->image);
+}
+
+static void put_limits(struct jw *w, const struct store *s, const struct md_follow *f)
+{
+	CLEAN_STRS struct str_list builds = { 0 };
+	list_builds(s, f, &builds);
+
+	jw_kbool(w, "Limited", follow_has_limits(s));
+	jw_kstr(w, "Approved", f->status.approved);
+	jw_kstrs(w, "MayBuild", &builds);
+}
+
 int follow_job_input(const struct store *s, const struct md_follow *f, const char *folder, struct buf *out,
                      struct mesh_err *err)
 {
@@ -145,6 +169,7 @@ int follow_job_input(const struct store *s, const struct md_follow *f, const cha
 	jw_kbool(&w, "Deploy", follow_builds(&f->status));
 	jw_kstr(&w, "Commit", f->status.commit);
 	jw_kstrs(&w, "MissingImages", &missing);
+	put_limits(&w, s, f);
 	int rc = put_secrets(&w, s, f, err);
 	jw_close(&w, '}');
 
@@ -241,6 +266,34 @@ static bool needs_deploy(const struct store *s, const struct md_follow *f, const
 	return r->arrived && still_misses_images(s, f);
 }
 
+static enum md_follow_state state_without_release(const struct follow_result *r)
+{
+	if (!r->error)
+		return MD_FOLLOW_DEPLOYED;
+	return r->forbidden ? MD_FOLLOW_WAITING : MD_FOLLOW_FAILED;
+}
+
+/* A push cannot add to the list, and does not shorten it either. */
+static void keep_builds(struct md_follow_status *st, const struct follow_result *r)
+{
+	bool approved = st->approved && streq(st->approved, r->commit);
+	if (!approved && st->built.n)
+		return;
+
+	strs_clear(&st->built);
+	for (size_t i = 0; i < r->built.n && i < BASES_MAX; i++)
+		strs_add_once(&st->built, r->built.v[i]);
+}
+
+/* An approval ends when the branch moves on, so that a forced push cannot use it again. */
+static void settle_approval(struct md_follow_status *st, const char *commit)
+{
+	if (streq(st->approved, MD_FOLLOW_NEXT))
+		str_set(&st->approved, commit);
+	else if (!streq(st->approved, commit))
+		free(TAKE(st->approved));
+}
+
 static void end_build(struct store_tx *tx, const struct md_follow *f, const struct follow_result *r)
 {
 	struct md_follow_status *st = edit_status(tx, f);
@@ -248,7 +301,7 @@ static void end_build(struct store_tx *tx, const struct md_follow *f, const stru
 	if (release)
 		st->release = release->number;
 	else
-		follow_enter(st, r->error ? MD_FOLLOW_FAILED : MD_FOLLOW_DEPLOYED, store_tx_now(tx));
+		follow_enter(st, state_without_release(r), store_tx_now(tx));
 
 	free(st->message);
 	free(st->log);
@@ -257,6 +310,8 @@ static void end_build(struct store_tx *tx, const struct md_follow *f, const stru
 
 	if (r->error)
 		return;
+	if (follow_has_limits(store_tx_base(tx)))
+		keep_builds(st, r);
 	strs_clear(&st->bases);
 	for (size_t i = 0; i < r->bases.n && i < BASES_MAX; i++)
 		strs_add_once(&st->bases, r->bases.v[i]);
@@ -272,6 +327,9 @@ void follow_job_ended(struct store_tx *tx, const struct md_follow *f, const stru
 	str_set(&st->fetch_error, r->error);
 	if (r->error && !r->final)
 		return;
+
+	if (r->commit)
+		settle_approval(st, r->commit);
 
 	bool was_deployed = st->state == MD_FOLLOW_DEPLOYED || st->release;
 	if (follow_builds(st)) {

@@ -3,9 +3,11 @@
  * Role:   the input of "meshctl stack follow-job", and what its end changes in the store. Pure.
  * Input:  JSON with the members of md_repository, and Stack, Folder (a mount point), HostKeys, Key and Logins (the texts of
  *         secrets), Contents (those of FileSecrets, by path and in base64), Deploy (false: it only polls), Commit (the last
- *         one), and MissingImages (for lack of which it has failed).
+ *         one), and MissingImages (for lack of which it has failed). With Limited, every commit but Approved has the limits of a
+ *         stack's key, and may build only the repositories of MayBuild.
  * Output: JSON with Commit, HostKeys, Error, Final (another attempt at this commit would end alike), and Arrived (all those
- *         images exist now). Standard error is the log.
+ *         images exist now). Forbidden says that the commit asks for more than those limits, and Built has the images that it
+ *         builds. Standard error is the log.
  */
 #pragma once
 
@@ -19,8 +21,8 @@
 
 struct follow_result {
 	char *commit, *host_keys, *error, *log;
-	bool final, arrived;
-	struct str_list bases;
+	bool final, arrived, forbidden;
+	struct str_list bases, built;
 };
 extern const struct schema follow_result_schema;
 

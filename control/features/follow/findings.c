@@ -65,6 +65,12 @@ static void assess_repository(struct inquiry *q, const struct md_follow *follow)
 		                "commit again");
 		finding_command(f, "meshctl stack following --log %s", follow->stack);
 		finding_command(f, "meshctl stack follow %s", follow->stack);
+	} else if (st->state == MD_FOLLOW_WAITING) {
+		f = why_add(q, FINDING_WARNING, FOUND_BUILD, "commit %.12s has waited for an administrator for %s",
+		            commit, age);
+		finding_evidence(f, "%s", st->message ?: "");
+		finding_mend(f, "review the commit, which can then do what root can, or push one that asks for less");
+		finding_command(f, "meshctl stack approve %.12s %s", commit, follow->stack);
 	} else if (st->state == MD_FOLLOW_SUSPENDED) {
 		f = why_add(q, FINDING_INFO, FOUND_REPOSITORY, "pushes have not been deployed for %s: %s", age,
 		            st->message ?: "");

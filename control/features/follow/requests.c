@@ -14,6 +14,7 @@
 
 #define SETTINGS_MAX (64u << 10)
 #define STACK_NAME_MAX 50
+#define COMMIT_DIGITS_MIN 12 /* A commit that begins with fewer given digits is easy to make. */
 #define DEFAULT_INTERVAL_NS (60 * NS_PER_SEC)
 #define INTERVAL_MAX_NS (86400 * NS_PER_SEC)
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-"
@@ -388,6 +389,39 @@ int follow_resume(struct store_tx *tx, const char *stack, const struct str_map *
 
 	smap_set_all(&f->repository->file_secrets, file_secrets);
 	return check_repository(store_tx_base(tx), f->repository, err);
+}
+
+bool follow_has_limits(const struct store *s)
+{
+	return store_level(s) >= STORE_LEVEL_PRIVATE;
+}
+
+int follow_approve(struct store_tx *tx, const char *stack, const char *commit, struct mesh_err *err)
+{
+	struct md_follow *f = edit(tx, stack);
+	if (!f || !f->repository)
+		return follows_nothing(stack, err);
+	if (strlen(commit) < COMMIT_DIGITS_MIN)
+		return mesh_fail(err, MESH_E_INVALID, "name the commit by at least %d digits", COMMIT_DIGITS_MIN);
+
+	struct md_follow_status *st = &f->status;
+	if (st->state != MD_FOLLOW_WAITING || !st->commit)
+		return mesh_fail(err, MESH_E_CONFLICT, "no commit of stack %s waits: see meshctl stack following",
+		                 stack);
+	if (!starts_with(st->commit, commit))
+		return mesh_fail(err, MESH_E_CONFLICT, "the commit that waits is %.12s, and not %.64s: review that one",
+		                 st->commit, commit);
+
+	str_set(&st->approved, st->commit);
+	interrupt(tx, f, MD_FOLLOW_PENDING);
+	return 0;
+}
+
+void follow_approve_next(struct store_tx *tx, const char *stack, const char *id)
+{
+	struct md_follow *f = edit(tx, stack) ?: store_tx_edit(tx, STORE_FOLLOW, id);
+	if (f && follow_has_limits(store_tx_base(tx)))
+		str_set(&f->status.approved, MD_FOLLOW_NEXT);
 }
 
 void follow_suspend(struct store_tx *tx, const char *stack, const char *why)

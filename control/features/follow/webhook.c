@@ -22,9 +22,8 @@ static const struct md_release *next_release(const struct store *s, const struct
 	return next;
 }
 
-static void put_release(struct jw *w, const struct md_release *r)
+static void put_release(struct jw *w, const struct md_release *r, const char *state)
 {
-	const char *state = md_release_state_names.names[r->state];
 	CLEAN_BUF struct buf text = { 0 };
 
 	buf_printf(&text, "Stack %s", r->stack);
@@ -55,21 +54,22 @@ void webhook_next(const struct store *s, const struct md_follow *f, struct posts
 	if (!f->notify)
 		return;
 
-	/* A commit that has failed before its release is posted like one without a number. */
+	/* A commit that has failed before its release, or waits, is posted like one without a number. */
 	const struct md_release failure = { .stack = f->stack,
 		                            .commit = f->status.commit,
 		                            .state = MD_RELEASE_FAILED,
 		                            .message = f->status.message,
 		                            .ended_at = f->status.since };
+	bool waits = f->status.state == MD_FOLLOW_WAITING;
 	bool build_failed = f->status.state == MD_FOLLOW_FAILED && !f->status.release;
 	const struct md_release *r = next_release(s, f);
-	if (!r && build_failed && f->status.since != f->notify->failure)
+	if (!r && (build_failed || waits) && f->status.since != f->notify->failure)
 		r = &failure;
 	if (!r)
 		return;
 
 	struct jw w = jw_begin('{');
-	put_release(&w, r);
+	put_release(&w, r, r == &failure && waits ? "waiting" : md_release_state_names.names[r->state]);
 	jw_close(&w, '}');
 
 	const struct post about = { .id = (char *)(uintptr_t)f->meta.id, .at = r->ended_at, .number = r->number };

@@ -5,7 +5,7 @@
 #include "base/spec/shipped.h"
 #include "control/model/stacks/release.h"
 
-static const char *const state_texts[] = { "pending", "deploying", "deployed", "failed", "suspended" };
+static const char *const state_texts[] = { "pending", "deploying", "deployed", "failed", "suspended", "waiting" };
 static_assert(ARRAY_SIZE(state_texts) == MD_FOLLOW_STATE_MAX, "one text a state");
 const struct sch_enum md_follow_state_names = { state_texts, ARRAY_SIZE(state_texts) };
 
@@ -34,7 +34,9 @@ SCHEMA(SF_ENUM(1, "State", state, &md_follow_state_names, SCH_ALWAYS),
        SF(6, STR, "FetchError", fetch_error, SCH_ALWAYS),
        SF(7, STR, "host_keys", host_keys, SCH_INTERNAL),
  SF(8, U64, "Release", release, 0),
-       SF(9, STRS, "bases", bases, SCH_INTERNAL));
+       SF(9, STRS, "bases", bases, SCH_INTERNAL),
+       SF(20, STR, "approved", approved, SCH_INTERNAL | SCH_SINCE(25)),
+       SF(21, STRS, "built", built, SCH_INTERNAL | SCH_SINCE(25)));
 #undef T
 
 #define T md_notify

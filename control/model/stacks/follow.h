@@ -24,6 +24,7 @@ enum md_follow_state : int {
 	MD_FOLLOW_DEPLOYED,  /* its release has ended, and has not failed */
 	MD_FOLLOW_FAILED, /* its build or its release has; only a missing image that arrives gives it another attempt */
 	MD_FOLLOW_SUSPENDED,
+	MD_FOLLOW_WAITING, /* the commit asks for what only an administrator may give; since level 25 */
 	MD_FOLLOW_STATE_MAX
 };
 extern const struct sch_enum md_follow_state_names;
@@ -33,12 +34,15 @@ struct md_follow_status {
 	int64_t since;
 	char *commit;
 	uint64_t release;      /* the number of the commit's; 0: it has none */
-	char *message;         /* why it has failed or is suspended */
+	char *message;         /* why it has failed, waits or is suspended */
 	char *log;             /* the end of the last attempt's output */
 	char *fetch_error;     /* of the last poll; the next one tries again */
 	char *host_keys;       /* internal: lines of known_hosts that ssh has added */
 	struct str_list bases; /* internal: the images from which the last good commit was built */
+	char *approved; /* internal: this commit has an administrator's rights; MD_FOLLOW_NEXT: the next one that is seen */
+	struct str_list built; /* internal: pushes may build the repositories of these images */
 };
+#define MD_FOLLOW_NEXT "*"
 
 struct md_notify {
 	char *url;

@@ -304,7 +304,7 @@ STACK = """services:
     image: mesh-demo:1
     secrets: [word]
     volumes: ["./html:/srv:ro"]
-    deploy: {update_config: {monitor: 1ms}, labels: {mesh.http.host: shop.test, mesh.http.port: "8000", pushed: "%d"}}
+    deploy: {update_config: {monitor: 1ms}, labels: {mesh.http.host: shop.test, mesh.http.port: "8000", org.opencontainers.image.revision: "%d"}}
   db:
     image: mesh-demo:1
     user: "65534:65534"

@@ -39,7 +39,7 @@ def test_advice_follows_again(one: Any, tmp_path: Path) -> None:
     follow(one, repo.bare, "--interval", "1s")
     repo.push({"stack.yml": stack(networks=["outer"])})
     obey(one, "shop", "build", "--log")
-    one.meshctl(1, "network", "create", "-d", "overlay", "outer")
+    one.meshctl(1, "network", "create", "-d", "overlay", "--label", "com.docker.stack.namespace=shop", "outer")
     obey(one, "shop", "build", "stack follow ")
     wait_well(one, "shop_web")
     one.meshctl(1, "stack", "rollback", "-d", "shop")

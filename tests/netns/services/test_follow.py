@@ -261,6 +261,8 @@ def test_a_commit_is_done_when_its_release_has_ended(lab: Lab, tmp_path: Path) -
     follow(lab, repo.bare, "--interval", "1s", "--detach")
     wait_for(lambda: status(lab).get("Release"), what="the first release")
     last = repo.push(job("exit 3"))
+    reaches(lab, "waiting", last)  # The job mounts a path of the node.
+    lab.meshctl(1, "stack", "approve", "--detach", last, "shop")
     wait_for(lambda: commits(lab) == [last, first], what="a poll while the first release runs")
     assert status(lab)["State"] == "deploying" and "until" in str(lab.running("shop_job")[0]["Spec"])
     (tmp_path / "go").touch()

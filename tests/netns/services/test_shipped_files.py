@@ -19,7 +19,7 @@ LONG = "long" * 30
 
 def service(*volumes: str, replicas: int = 1, **keys: Any) -> dict[str, Any]:
     deploy = {"replicas": replicas, "update_config": {"monitor": "1ms", "parallelism": 0}, "placement": {"constraints": ["node.role==worker"]}}
-    return {"image": IMAGE, "network_mode": "host", "entrypoint": ["sleep", "1000"], "stop_signal": "SIGKILL", "volumes": volumes, "deploy": deploy, **keys}
+    return {"image": IMAGE, "entrypoint": ["sleep", "1000"], "stop_signal": "SIGKILL", "volumes": volumes, "deploy": deploy, **keys}
 
 
 def stack(**services: Any) -> str:

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from meshlab import wait_for
 from repository import Repository
-from test_folders import Site, nodes, service, site, stack
+from test_folders import Site, nodes, pushed, service, site
 
 __all__ = ["nodes", "site"]
 
@@ -122,11 +122,11 @@ def test_another_volume_is_asked_about_also_in_a_rollback(site: Site) -> None:
 
 def test_a_followed_stack_stops_too(site: Site, tmp_path: Path) -> None:
     repo = Repository(tmp_path)
-    repo.push({"stack.yml": stack(db=on_n2("./first:/d"))})
+    repo.push({"stack.yml": pushed(db=on_n2("./first:/d"))})
     site.ctl("stack", "follow", repo.bare, "-c", "stack.yml", "shop")
     write_rows(site)
 
-    repo.push({"stack.yml": stack(db=on_n2("./second:/d", 2))})
+    repo.push({"stack.yml": pushed(db=on_n2("./second:/d", 2))})
     choose(site, site.ctl("stack", "follow", "shop", rc=1), KEEP)
     site.ctl("stack", "follow", "shop")
     assert site.sh("db", "echo $V; cat /d/rows") == ["2", "one"]

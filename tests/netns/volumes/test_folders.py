@@ -81,6 +81,11 @@ def service(*volumes: str, **deploy: Any) -> dict[str, Any]:
             "deploy": {"update_config": {"monitor": "1ms"}, "restart_policy": {"delay": "100ms"}, **deploy}}
 
 
+def pushed(**services: dict[str, Any]) -> str:
+    """A stack file without the host's network, with which a push could not change a service."""
+    return stack(**{name: {k: v for k, v in s.items() if k != "network_mode"} for name, s in services.items()})
+
+
 def stack(**services: Any) -> str:
     return json.dumps({"services": services})
 
@@ -202,7 +207,7 @@ def test_tracked_files_never_cost_the_rows(site: Site, tmp_path: Path) -> None:
         site.ctl("stack", "follow", "shop")
 
     repo, services = Repository(tmp_path), {"db": service("./data:/d"), "web": service("./data:/d:ro")}
-    repo.push({"stack.yml": stack(**services), "data/.gitkeep": ""})
+    repo.push({"stack.yml": pushed(**services), "data/.gitkeep": ""})
     site.ctl("stack", "follow", repo.bare, "-c", "stack.yml", "shop")
     site.sh("db", "echo one >/d/rows")
 
@@ -212,7 +217,7 @@ def test_tracked_files_never_cost_the_rows(site: Site, tmp_path: Path) -> None:
 
     repo.git("rm", "-r", "data")
     for n in range(2):
-        push({"stack.yml": stack(**{name: {**s, "environment": [f"V={n}"]} for name, s in services.items()})})
+        push({"stack.yml": pushed(**{name: {**s, "environment": [f"V={n}"]} for name, s in services.items()})})
         assert site.sh("db", "echo $V; cat /d/rows") == site.sh("web", "echo $V; cat /d/rows") == [str(n), "one"]
 
 
@@ -236,11 +241,11 @@ def test_a_deploy_from_a_work_tree_keeps_the_rows_outside_it(site: Site, tmp_pat
 
 def test_a_deploy_that_would_delete_a_tasks_own_copy_is_refused(site: Site, tmp_path: Path) -> None:
     repo, worker = Repository(tmp_path), {"constraints": ["node.role==worker"]}
-    repo.push({"stack.yml": stack(db=service("./own:/d", placement=worker, labels=["mesh.volumes=disposable"])), "own/README": "text"})
+    repo.push({"stack.yml": pushed(db=service("./own:/d", placement=worker, labels=["mesh.volumes=disposable"])), "own/README": "text"})
     site.ctl("stack", "follow", repo.bare, "-c", "stack.yml", "shop")
     site.sh("db", "echo one >/d/rows; touch -d @$(($(date +%s) + 1)) /d/rows")
 
-    repo.push({"stack.yml": stack(db=service("./own:/d", placement=worker))})
+    repo.push({"stack.yml": pushed(db=service("./own:/d", placement=worker))})
     copy = site.ctl("stack", "follow", "shop", rc=1).partition(":/d/rows, and this deploy")[2].partition("meshctl cp ")[2].split()[0]
     site.ctl("cp", copy, str(tmp_path / "saved"))
     assert (tmp_path / "saved/rows").exists()

@@ -50,6 +50,35 @@ static int ends(struct store *s, struct follow_result r)
 	return writes ? shop(s)->status.state : -1;
 }
 
+static int approve(struct store *s, const char *commit)
+{
+	struct store_tx *tx = begin(s);
+	int rc = follow_approve(tx, "shop", commit, NULL);
+	commit_tx(s, tx);
+	return rc;
+}
+
+static void an_approval_is_for_one_commit(void **)
+{
+	const struct follow_result first = { .commit = S("aaaaaaaaaaaa1") };
+	struct store *s = new_cluster();
+	assert_int_equal(follow(s, "/srv/a"), 0);
+	assert_int_equal(ends(s, first), MD_FOLLOW_DEPLOYING);
+	assert_int_equal(approve(s, first.commit), MESH_E_CONFLICT);
+	assert_int_equal(
+		ends(s, (struct follow_result){ first.commit, .error = S("no"), .final = true, .forbidden = true }),
+		MD_FOLLOW_WAITING);
+	assert_int_equal(ends(s, first), -1);
+
+	assert_int_equal(approve(s, "aaaaaaa"), MESH_E_INVALID);
+	assert_int_equal(approve(s, "bbbbbbbbbbbb"), MESH_E_CONFLICT);
+	assert_int_equal(approve(s, "aaaaaaaaaaaa"), 0);
+	assert_string_equal(shop(s)->status.approved, first.commit);
+	assert_int_equal(ends(s, (struct follow_result){ .commit = S("aaaaaaaaaaaa2") }), MD_FOLLOW_DEPLOYING);
+	assert_null(shop(s)->status.approved);
+	store_free(s);
+}
+
 static void urls_of_repositories(void **)
 {
 	static const char *const good[] = { "https://h/a@b.git", "ssh://me@h:2222/a", "me@h:a/b.git", "git@[::1]:a",
@@ -202,6 +231,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(urls_of_repositories),
+		cmocka_unit_test(an_approval_is_for_one_commit),
 		cmocka_unit_test(states_of_a_followed_stack),
 		cmocka_unit_test(only_a_missing_image_gives_a_commit_further_attempts),
 		cmocka_unit_test(a_post_is_given_up),
