@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A key for one stack, and the same limits for pushes.
+
+    client with the key of "staging"  -->  n1 (manager)  -->  n2 (worker), which runs the tasks
+"""
+import json
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from forwarded import Forwarder, listener, send_and_end
+from machines import Network, Place
+from meshlab import IMAGE, IMAGE2, MESHCTL, Lab, wait_for
+from repository import Repository
+
+QUICK = {"update_config": {"monitor": "1ms"}, "placement": {"constraints": ["node.hostname==n2"]}}
+
+
+def stack_file(image: str = IMAGE, **more: Any) -> str:
+    web = {"image": image, "entrypoint": ["sh", "-c", "echo begun; exec sleep 1000"], "stop_grace_period": "1ms", "volumes": ["data:/data"],
+           "secrets": ["shared"], "deploy": QUICK, **more}
+    agent = {"image": IMAGE, "volumes": ["/etc:/host:ro"], "deploy": {"replicas": 0}}
+    return json.dumps({"version": "3.8", "services": {"web": web, "agent": agent}, "volumes": {"data": {}},
+                       "secrets": {"shared": {"external": True}, "private": {"external": True}}})
+
+
+@pytest.fixture(scope="module")
+def team(machine: Any) -> Iterator[Lab]:
+    lab = Lab("k", nodes=2, plane="nft", env={"MESHD_API": "tcp://0.0.0.0:2376"})
+    try:
+        for name in "shared", "private":
+            lab.meshctl(1, "secret", "create", name, "-", stdin="x")
+        for stack in "staging", "production":
+            lab.meshctl(1, "stack", "deploy", "--detach=false", "-c", "-", stack, stdin=stack_file())
+        lab.meshctl(1, "user", "add", "ci", "--stack", "staging", "-o", f"{lab.config}/ci")
+        yield lab
+    finally:
+        lab.down()
+
+
+def key(lab: Lab) -> dict[str, str]:
+    return dict(lab.env, DOCKER_HOST=f"tcp://{lab.addr(1)}:2376", DOCKER_TLS_VERIFY="1", DOCKER_CERT_PATH=f"{lab.config}/ci")
+
+
+def ci(lab: Lab, client: str, *args: str, **how: Any) -> str:
+    p = lab.client(client, *args, env=key(lab), **how)
+    return str(p.stdout + p.stderr)
+
+
+def container(lab: Lab, service: str) -> str:
+    return str(wait_for(lambda: lab.running(service))[0]["Status"]["ContainerStatus"]["ContainerID"])
+
+
+def window() -> list[str]:
+    return ["events", "--since", "1h", "--until", str(time.time())]
+
+
+def test_a_key_works_in_its_stack(team: Lab) -> None:
+    assert "stack staging" in team.meshctl(1, "user", "ls").stdout
+    ci(team, MESHCTL, "stack", "deploy", "--detach=false", "-c", "-", "staging", stdin=stack_file(environment={"A": "new"}))
+    assert ci(team, MESHCTL, "exec", "staging_web", "sh", "-c", "echo $A") == "new\n"
+    assert ci(team, "docker", "exec", container(team, "staging_web"), "sh", "-c", "echo $A") == "new\n"
+    assert " ci " in ci(team, MESHCTL, "stack", "history", "staging")
+    assert " ci " in ci(team, MESHCTL, "service", "history", "staging_web")
+    ci(team, MESHCTL, "stack", "rollback", "staging")
+
+    ci(team, "docker", "stack", "deploy", "--detach=true", "-c", "-", "staging", stdin=stack_file(IMAGE2))
+    for client, n in ("docker", 0), (MESHCTL, 1):
+        ci(team, client, "service", "scale", "--detach", f"staging_web={n}")
+    for client in "docker", MESHCTL:
+        wait_for(lambda: "begun" in ci(team, client, "service", "logs", "staging_web"))
+        for command in ["service", "ls"], ["stack", "ps", "staging"], ["network", "ls"], window():
+            seen = ci(team, client, *command)
+            assert "staging_" in seen and "production" not in seen
+    assert "user=ci" in team.meshctl(1, *window(), "--filter", "service=staging_web").stdout
+    assert "user=ci" in team.meshctl(2, *window(), "--filter", "event=exec_start").stdout
+
+
+@pytest.mark.parametrize("client", ["docker", MESHCTL], ids=["docker", "meshctl"])
+def test_a_key_gains_nothing_outside(team: Lab, client: str, tmp_path: Path) -> None:
+    def refused(*args: str, **how: Any) -> str:
+        return ci(team, client, *args, rc=1, **how)
+
+    assert "EndpointSpec.Ports" in refused("stack", "deploy", "-c", "-", "staging", stdin=stack_file(ports=["8080:80"]))
+    assert "private" in refused("stack", "deploy", "-c", "-", "staging", stdin=stack_file(secrets=["shared", "private"]))
+    assert "Mounts (/etc)" in refused("service", "update", "--detach", "--env-add", "A=b", "staging_agent")
+    assert "does not belong" in refused("service", "scale", "production_web=0")
+    assert "does not belong" in refused("service", "logs", "production_web")
+    assert "does not belong" in refused("exec", container(team, "production_web"), "true")
+    assert "Privileged" in refused("exec", "--privileged", container(team, "staging_web"), "true")
+    assert "needs an administrator" in refused("swarm", "join-token", "manager")
+    if client == MESHCTL:
+        (tmp_path / "Dockerfile").write_text(f"FROM {IMAGE}\n")
+        assert "cannot build" in refused("stack", "deploy", "--build", "-c", "-", "staging", stdin=stack_file(build=str(tmp_path)))
+
+
+def test_a_key_forwards_ports(team: Lab, network: Network) -> None:
+    laptop = Place(network, "laptop", "/run/netns/" + team.client("ip", "netns", "identify").stdout.strip())
+    task = Place(network, "web", f"/proc/{wait_for(lambda: team.running('staging_web'))[0]['Status']['ContainerStatus']['PID']}/ns/net")
+    forwarder = Forwarder(laptop, key(team), "staging_web", "5432")
+    with listener(task, "127.0.0.1", 5432) as server, forwarder.ends(server) as ends:
+        send_and_end(ends[0], ends[1])
+        send_and_end(ends[1], ends[0])
+    assert forwarder.stop() == ""
+    assert "user=ci" in team.meshctl(2, *window(), "--filter", "event=port-forward").stdout
+
+
+def test_a_push_that_asks_for_more_waits(team: Lab, tmp_path: Path) -> None:
+    def push(state: str, **more: Any) -> str:
+        web = {"image": IMAGE, "ports": ["8090:80"], "deploy": {"replicas": 0}, **more}
+        commit = repo.push({"stack.yml": json.dumps({"services": {"web": web}, "secrets": {"private": {"external": True}}})})
+        if state:
+            team.meshctl(1, "stack", "follow", "blog", rc=int(state == "waiting"))
+            status = team.get(1, "/_mesh/follows/blog")["Status"]
+            assert (status["State"], status["Commit"]) == (state, commit)
+        return commit
+
+    repo = Repository(tmp_path)
+    first = push("")
+    team.meshctl(1, "stack", "follow", str(repo.bare), "-c", "stack.yml", "blog")
+    push("deployed", image=IMAGE2, volumes=["./data:/data"])
+    push("waiting", build=".")
+
+    push("waiting", secrets=["private"], volumes=["./data:/data", "/etc:/host:ro"])
+    log = team.meshctl(1, "stack", "following", "--log", "blog").stdout
+    assert "Secrets (private)" in log and "Mounts (/etc)" in log
+    assert "SecretName" not in str(team.get(1, "/services/blog_web"))
+
+    commit = push("waiting", secrets=["private"], volumes=["./data:/data"])
+    assert f"meshctl stack approve {commit[:12]} blog" in team.meshctl(1, "why", "blog", rc=None).stdout
+    assert "the commit that waits is" in team.meshctl(1, "stack", "approve", first, "blog", rc=1).stderr
+    team.meshctl(1, "stack", "approve", commit[:12], "blog")
+    push("deployed", secrets=["private"], volumes=["./data:/data"], environment={"A": "b"})
+    assert "SecretName" in str(team.get(1, "/services/blog_web")["Spec"])
