@@ -37,8 +37,7 @@
  *     the gains of backups that were announced; the ports that a task's image exposes, and those that have had requests;
  *     the encryption between pairs of nodes.
  * 25: the VPN and its peers; DNS records and forwarded domains; jobs with mesh.cron=@manual;
- *     where the images of a release come from;
- *     the warnings that a deploy has printed;
+ *     where the images of a release come from; the warnings that a deploy has printed;
  *     the keys of stacks, limited releases, approved and waiting commits; the users of commands and specs.
  */
 #include "control/migrate/conversions.h"

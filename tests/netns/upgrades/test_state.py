@@ -50,6 +50,13 @@ def pools(lab: Lab) -> list[dict[str, object]]:
     return [{"Spec": p["Spec"], "Tag": p["Tag"], "Machines": [m["Instance"] for m in p["Machines"]]} for p in lab.get(1, "/_mesh/pools")]
 
 
+def peers(lab: Lab) -> dict[str, object]:
+    """Returns what the peers' files have."""
+    vpn = lab.get(1, "/_mesh/vpn")
+    return {**{k: vpn[k] for k in ("Enabled", "Port", "Endpoint", "PublicKey")},
+            "Peers": [{k: p.get(k) for k in ("Name", "PublicKey", "Server", "ExpiresAt", "Networks")} for p in vpn["Peers"]]}
+
+
 def kept(lab):
     """What must not change."""
     swarm = lab.get(1, "/swarm")
@@ -150,6 +157,8 @@ def test_a_state_of_each_level_opens(fresh_lab):
             have["mounts"] = mounts(lab)
         if "dns" in want:
             have["dns"] = lab.get(1, "/_mesh/dns")
+        if "peers" in want:
+            have["peers"] = peers(lab)
         if "kept address" in want:
             have["kept address"] = kept_address(lab)
         for kind, objects in want.items():
@@ -310,6 +319,10 @@ def make(level):
             ctl("dns", "forward", "corp.test", "127.0.0.1#9")
             ctl("service", "create", "-d", "--name", "found", "--network", "shop", "--replicas", "0", "--label", "mesh.srv=metrics:9100", IMAGE)
             more["dns"] = lab.get(1, "/_mesh/dns")
+            ctl("vpn", "enable", "--endpoint", "vpn.corp.test")
+            ctl("vpn", "add", "laptop", "--network", "shop", "--expires", "800000h")
+            ctl("vpn", "add", "nas", "--network", "shop", "--server")
+            more["peers"] = peers(lab)
         with open(f"{STATE}/level-{level}.json", "w") as f:
             json.dump({**kept(lab), **more}, f, indent=1, sort_keys=True)
             f.write("\n")
