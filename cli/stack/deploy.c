@@ -5,7 +5,7 @@
 #include "cli/core/api.h"
 #include "cli/stack/files.h"
 #include "cli/stack/meaning.h"
-#include "cli/stack/images/from.h"
+#include "cli/stack/images_from.h"
 #include "cli/stack/release/objects.h"
 #include "cli/stack/release/release.h"
 #include "cli/stack/remembered.h"

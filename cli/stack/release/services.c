@@ -5,7 +5,7 @@
 #include "cli/core/registry.h"
 #include "cli/service/service.h"
 #include "cli/stack/images/names.h"
-#include "cli/stack/images/own.h"
+#include "cli/stack/release/own_images.h"
 #include "cli/stack/release/adopted.h"
 #include "cli/stack/release/networks.h"
 #include "cli/stack/release/same.h"

@@ -6,7 +6,7 @@
 """
 import json
 import signal
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 import debian_image
@@ -39,8 +39,8 @@ class Site:
         assert rc or not done.stderr, done.stderr
         return str(done.stderr if rc else done.stdout)
 
-    def deploy(self, stack: str, services: dict[str, object], rc: int = 0) -> str:
-        file = json.dumps({"services": services})
+    def deploy(self, stack: str, services: Mapping[str, object], rc: int = 0) -> str:
+        file = json.dumps({"services": dict(services)})
         return str(self.n1.meshctl("stack", "deploy", "-d", "--resolve-image", "never", "-c", "-", stack, stdin=file, rc=rc).stderr)
 
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "cli/stack/images/own.h"
+#include "cli/stack/release/own_images.h"
 
 #include "cli/compose/compose.h"
 #include "cli/core/units.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "cli/stack/images/from.h"
+#include "cli/stack/images_from.h"
 
 #include <stdio.h>
 
