@@ -5,10 +5,10 @@
  */
 #include <stdio.h>
 
+#include "base/spec/build_names.h"
 #include "cli/compose/compose.h"
 #include "cli/core/api.h"
 #include "cli/image/build.h"
-#include "cli/stack/images/build_names.h"
 #include "cli/stack/images/names.h"
 #include "cli/stack/release/objects.h"
 #include "cli/stack/stack.h"

@@ -7,6 +7,7 @@
 #include <sys/prctl.h>
 
 #include "base/os/fs.h"
+#include "base/spec/build_names.h"
 #include "base/spec/shipped.h"
 #include "base/text/path.h"
 #include "base/text/utf8.h"
@@ -94,24 +95,12 @@ static int place_build(const struct deploy *d, json_t *build, struct mesh_err *e
 
 /* ---- limits ---- */
 
-static char *repository_of(const char *image)
-{
-	char *name = xstrndup(image, strcspn(image, "@"));
-	char *last = strrchr(name, '/') ?: name;
-
-	last[strcspn(last, ":")] = '\0';
-	return name;
-}
-
 /* A further tag may be another stack's in the same repository, so it must be known, or name the commit. */
 static bool may_build(const struct deploy *d, const char *image, bool further)
 {
-	CLEAN_FREE char *wanted = repository_of(image);
-
 	EACH(one, jo(d->job, "MayBuild")) {
-		CLEAN_FREE char *allowed = repository_of(js(one, ""));
 		bool tag_fits = !further || streq(js(one, ""), image) || strstr(image, d->commit);
-		if (streq(allowed, wanted) && tag_fits)
+		if (build_name_shares_repository(js(one, ""), d->stack, image) && tag_fits)
 			return true;
 	}
 	return false;

@@ -3,12 +3,12 @@
 
 #include <stdio.h>
 
+#include "base/spec/build_names.h"
 #include "cli/compose/compose.h"
 #include "cli/core/api.h"
 #include "cli/core/registry.h"
 #include "cli/image/image.h"
 #include "cli/stack/describe.h"
-#include "cli/stack/images/build_names.h"
 #include "cli/stack/images/names.h"
 #include "cli/stack/release/objects.h"
 

@@ -3,9 +3,9 @@
 
 #include <string.h>
 
+#include "base/spec/build_names.h"
 #include "base/spec/changes.h"
 #include "base/spec/secret_labels.h"
-#include "cli/stack/images/build_names.h"
 #include "cli/stack/release/steps.h"
 
 #define CONTAINER "TaskTemplate.ContainerSpec."

@@ -7,7 +7,6 @@
 
 #include "cli/stack/edit_input.c"
 #include "cli/stack/files.c"
-#include "cli/stack/images/build_names.c"
 #include "cli/stack/merge.c"
 #include "cli/stack/release/steps.c"
 #include "cli/stack/ship/written.c"

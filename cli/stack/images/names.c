@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/stack/images/names.h"
 
+#include "base/spec/build_names.h"
 #include "cli/compose/compose.h"
 #include "cli/core/api.h"
 #include "cli/core/registry.h"
-#include "cli/stack/images/build_names.h"
 
 const char *images_digest(const char *image)
 {

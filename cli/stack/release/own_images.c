@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/stack/release/own_images.h"
 
+#include "base/spec/build_names.h"
 #include "cli/compose/compose.h"
 #include "cli/core/units.h"
-#include "cli/stack/images/build_names.h"
 #include "cli/stack/images/names.h"
 
 /* ---- questions ---- */

@@ -118,7 +118,12 @@ static void describe(struct survey *s, const struct agent_volume *v, struct wire
 	w->max_age_ns = standby.max_age_ns;
 	w->shared = md_volume_options_shared(&v->options);
 	w->anonymous = smap_get(&v->labels, VOLUME_ANONYMOUS) != NULL;
-	if (volume_kind_of(&v->options) != VOLUME_PLAIN || volume_remote(agent_of(&s->w), v->mountpoint))
+
+	/* Managers know no options. The driver's name tells them that the volume may lead to any files of the node. */
+	bool is_plain = volume_kind_of(&v->options) == VOLUME_PLAIN;
+	if (!is_plain && !w->shared && !w->anonymous)
+		str_set(&w->driver, "local");
+	if (!is_plain || volume_remote(agent_of(&s->w), v->mountpoint))
 		return;
 	w->empty = !access(v->mountpoint, F_OK) && volume_empty(v->mountpoint);
 	/* The files of its image are no data in an anonymous volume that a service may keep. */

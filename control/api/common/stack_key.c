@@ -4,6 +4,7 @@
 #include "control/api/access/stack_routes.h"
 #include "control/api/common/handler.h"
 #include "control/manager/admission/stack_owner.h"
+#include "control/manager/store/kept_tasks.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
 
@@ -68,6 +69,10 @@ static int check_entry(const struct store *s, const char *service, const struct 
 
 static int check_task_entry(const struct store *s, const struct md_task *t, struct mesh_err *err)
 {
+	/* The store no longer has the spec of such a task, so its privileges are unknown. */
+	if (task_is_kept(s, t))
+		return mesh_fail(err, MESH_E_FORBIDDEN,
+		                 "task %s is kept only for its log, so only an administrator may enter it", t->meta.id);
 	return check_entry(s, t->service_name, &t->service_labels, &t->spec, err);
 }
 
@@ -101,6 +106,17 @@ int stack_key_check(const struct req *r, enum store_kind k, const void *obj, str
 	if (access != STACK_ENTERS)
 		return 0;
 	return k == STORE_TASK ? check_task_entry(s, obj, err) : check_service_entry(s, obj, err);
+}
+
+int stack_key_check_entry(const struct req *r, const struct md_service *svc, struct mesh_err *err)
+{
+	if (!r->stack)
+		return 0;
+	if (!stack_owns(r->store, r->stack, STORE_SERVICE, svc))
+		return mesh_fail(err, MESH_E_FORBIDDEN,
+		                 "service %s does not belong to stack %s, so it needs an administrator", svc->spec.name,
+		                 r->stack);
+	return check_service_entry(r->store, svc, err);
 }
 
 bool stack_key_refuse_task(struct req *r, const struct md_task *t)

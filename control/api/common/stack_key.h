@@ -14,6 +14,8 @@ bool stack_key_refuse_path(struct req *r);
 [[nodiscard]] int stack_key_check(const struct req *r, enum store_kind k, const void *obj, struct mesh_err *err);
 /* The same for the task of a container. True: the request is answered. */
 bool stack_key_refuse_task(struct req *r, const struct md_task *t);
+/* Checks that a service is the stack's and has no privilege. r->store must be set. MESH_E_FORBIDDEN. */
+[[nodiscard]] int stack_key_check_entry(const struct req *r, const struct md_service *svc, struct mesh_err *err);
 /* May a list show the object? */
 bool stack_key_sees(const struct req *r, enum store_kind k, const void *obj);
 /* Returns the limit for admission, which is in `room`, or NULL for an administrator. r->store must be set. */

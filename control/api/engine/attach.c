@@ -144,7 +144,11 @@ static void attach(struct req *r, bool websocket)
 		on_closed(at, false);
 		return;
 	}
-	agent_container_event(api_agent(r->api), c.id, "attach", NULL);
+
+	CLEAN_SMAP struct str_map attributes = { 0 };
+	if (r->user)
+		smap_set(&attributes, "user", r->user);
+	agent_container_event(api_agent(r->api), c.id, "attach", &attributes);
 	at->client = req_duplex(r, &spec, &ops, at);
 	if (!at->client)
 		on_closed(at, false);

@@ -3,6 +3,7 @@
 
 #include "base/text/base64.h"
 #include "control/features/follow/requests.h"
+#include "control/manager/admission/stack_owner.h"
 #include "control/manager/store/restoring.h"
 #include "control/manager/store/secret_text.h"
 #include "control/model/json.h"
@@ -138,9 +139,11 @@ static void list_builds(const struct store *s, const struct md_follow *f, struct
 	if (out->n || !f->status.bases.n)
 		return;
 
-	STORE_EACH(s, STORE_SERVICE, struct md_service, svc)
-		if (streq(smap_get(&svc->spec.labels, MD_LABEL_STACK), f->stack) && svc->spec.task.container)
-			strs_add_once(out, svc->spec.task.container->image);
+	STORE_EACH(s, STORE_SERVICE, struct md_service, svc) {
+		const struct md_container_spec *c = svc->spec.task.container;
+		if (c && stack_owns(s, f->stack, STORE_SERVICE, svc) && stack_has_repository(s, f->stack, c->image))
+			strs_add_once(out, c->image);
+	}
 }
 
 static void put_limits(struct jw *w, const struct store *s, const struct md_follow *f)

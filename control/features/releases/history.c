@@ -39,6 +39,17 @@ const struct md_release *release_newest(const struct store *s, const char *stack
 	return all.len ? all.data[all.len - 1] : NULL;
 }
 
+const struct md_release *release_last_warned(const struct store *s, const char *stack, bool limited)
+{
+	CLEAN_VEC struct releases all = { 0 };
+	releases_of(s, stack, &all);
+
+	for (size_t i = all.len; i--;)
+		if (limited || !all.data[i]->limited)
+			return all.data[i];
+	return NULL;
+}
+
 const struct md_release *release_find(const struct store *s, const char *stack, uint64_t number)
 {
 	CLEAN_VEC struct releases all = { 0 };

@@ -17,6 +17,8 @@ void releases_of(const struct store *s, const char *stack, struct releases *out)
 /* These two return NULL if the store keeps no such release. */
 const struct md_release *release_newest(const struct store *s, const char *stack);
 const struct md_release *release_find(const struct store *s, const char *stack, uint64_t number);
+/* Returns the release whose warnings count as known, or NULL. For an administrator it is none that a key has made. */
+const struct md_release *release_last_warned(const struct store *s, const char *stack, bool limited);
 /* Returns an empty plan if the store has none for the release. */
 const struct md_release_plan *release_plan(const struct store *s, const struct md_release *r);
 

@@ -2,6 +2,7 @@
 /* These are the routes of "meshctl stack run". */
 #include "base/os/clock.h"
 #include "control/api/common/handler.h"
+#include "control/api/common/stack_key.h"
 #include "control/features/runs/derive.h"
 #include "control/model/labels/cron.h"
 #include "control/model/labels/labels.h"
@@ -61,16 +62,25 @@ static int build_create(struct req *r, struct store_tx *tx, struct mesh_err *err
 		return mesh_fail(err, MESH_E_NOT_FOUND,
 		                 "stack %.80s has no service %.80s: see meshctl stack services %.80s", stack, r->arg[1],
 		                 stack);
+	int rc = stack_key_check_entry(r, origin, err);
+	if (rc)
+		return rc;
 	if (count_runs(r->store, stack) >= RUNS_MAX)
 		return mesh_fail(err, MESH_E_CONFLICT, "stack %.80s has %d runs already: wait until one has ended",
 		                 stack, RUNS_MAX);
 
 	api_new_id(r->api, c->id);
 	struct md_service *job = store_tx_create(tx, STORE_SERVICE, c->id);
-	int rc = run_derive(r->store, origin, &c->asked, c->id, &job->spec, err);
+	rc = run_derive(r->store, origin, &c->asked, c->id, &job->spec, err);
 	if (rc)
 		return rc;
 
+	/* The job names the volumes that its origin has only as templates. */
+	rc = stack_key_check_entry(r, job, err);
+	if (rc)
+		return rc;
+
+	str_set(&job->spec_user, r->user);
 	job->spec_version.index = 1;
 	strs_add_all(&job->mounted_files, &origin->mounted_files);
 	md_job_renew(job, 0, store_tx_now(tx), false);
@@ -103,6 +113,9 @@ static int find_run(const struct req *r, const struct store *s, const struct md_
 	*out = store_get(s, STORE_SERVICE, r->arg[1]);
 	if (!is_in_stack(*out, r->arg[0]) || !md_is_one_off(&(*out)->spec.labels))
 		return mesh_fail(err, MESH_E_NOT_FOUND, "stack %.80s has no run %.80s", r->arg[0], r->arg[1]);
+	if (r->stack && (!r->user || !streq(r->user, (*out)->spec_user)))
+		return mesh_fail(err, MESH_E_FORBIDDEN, "run %.80s is another user's, so it needs an administrator",
+		                 r->arg[1]);
 	return 0;
 }
 

@@ -7,6 +7,7 @@
 #include "base/spec/folders.h"
 #include "base/spec/shipped.h"
 #include "control/model/labels/labels.h"
+#include "control/model/labels/one_off.h"
 
 #define RESOURCES FIELDS_TASK ".Resources"
 #define PRIVILEGES FIELDS_CONTAINER ".Privileges"
@@ -108,7 +109,7 @@ static const struct {
 	  "mesh.autoscale mesh.autoscale.connections mesh.autoscale.requests mesh.autoscale.cpu mesh.autoscale.latency "
 	  "mesh.autoscale.up mesh.autoscale.down mesh.autoscale.idle mesh.autoscale.wake mesh.autoscale.balanced "
 	  "mesh.cron mesh.cron.zone mesh.cron.overlap mesh.cron.now mesh.job.timeout mesh.ready mesh.ready.interval "
-	  "mesh.slots.skip mesh.pod.after mesh.volumes" },
+	  "mesh.slots.skip mesh.pod.after mesh.srv mesh.volumes" },
 	{ LABEL_SERVICE, FIELD_OWN,
 	  MD_LABEL_STACK " mesh.pod mesh.split mesh.split.from mesh.split.header mesh.split.cookie " FOLDER_LABEL
 	                 "/*" },
@@ -116,6 +117,7 @@ static const struct {
 	  "mesh.http.* mesh.allow.from mesh.allow.to mesh.egress mesh.bandwidth.in mesh.bandwidth.out "
 	  "mesh.publish.return mesh.publish.local mesh.publish.sources mesh.publish.addresses mesh.publish.ports "
 	  "mesh.strategy mesh.replace.after mesh.stateful mesh.stateful.group mesh.stateful.ports" },
+	{ LABEL_SERVICE, FIELD_FROZEN, MD_ONE_OFF_PREFIX "*" },
 	{ LABEL_CONTAINER, FIELD_FREE, "org.opencontainers.* " SHIPPED_LABEL "*" },
 	{ LABEL_CONTAINER, FIELD_OWN, MD_LABEL_STACK },
 	{ LABEL_CONTAINER, FIELD_PRIVILEGE, "mesh.devices" },

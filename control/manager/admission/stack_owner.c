@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/admission/stack_owner.h"
 
+#include "base/spec/build_names.h"
 #include "base/spec/folders.h"
 #include "base/spec/shipped.h"
 #include "base/text/path.h"
@@ -165,9 +166,26 @@ static bool plan_runs_from(const struct md_release_plan *plan, const char *repos
 	return false;
 }
 
+/* Other names below localhost/ may be those of a registry. */
+static bool is_build_of_other(const struct store *s, const char *stack, const char *repository)
+{
+	STORE_EACH(s, STORE_SERVICE, struct md_service, svc) {
+		const char *other = stack_of_object(STORE_SERVICE, svc);
+		if (other && !streq(other, stack) && build_name_is_in(repository, other))
+			return true;
+	}
+	return false;
+}
+
 bool stack_has_repository(const struct store *s, const char *stack, const char *image)
 {
+	char full[512];
+	if (image && !image_ref_normalize(image, full, NULL) && build_name_is_in(full, stack))
+		return true;
+
 	CLEAN_FREE char *repository = repository_of(image);
+	if (is_build_of_other(s, stack, repository))
+		return false;
 
 	STORE_EACH(s, STORE_SERVICE, struct md_service, svc)
 		if (has_service(stack, svc) &&
@@ -233,6 +251,7 @@ static bool reads_labels(const char *text)
 	return text && strstr(text, "{{") && strcasestr(text, "labels");
 }
 
+/* A node names the driver "local" only for a volume whose options mount something. */
 static bool has_driver(const struct md_volume *v)
 {
 	for (size_t i = 0; v && i < v->copies.n; i++)

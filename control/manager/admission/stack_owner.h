@@ -21,7 +21,10 @@ bool stack_owns_mount(const struct store *s, const char *stack, const struct md_
 bool stack_uses_volume(const struct store *s, const char *stack, const char *name);
 /* Is the path in the stack's directory on the nodes (SHIPPED_ROOT)? */
 bool stack_root_has(const char *stack, const char *path);
-/* Does a service or a kept release of the stack have an image of the same repository? */
+/*
+ * Is it a name of the stack's builds, or does a service or a kept release of the stack have an image of the same repository?
+ * The names of another stack's builds never count.
+ */
 bool stack_has_repository(const struct store *s, const char *stack, const char *image);
 
 /*

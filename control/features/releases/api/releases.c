@@ -132,6 +132,9 @@ static int check_request(const struct req *r, const json_t *body, struct mesh_er
 		                 WORD_MAX);
 	if (strlen(body_text(body, "ImagesFrom")) > WORD_MAX)
 		return mesh_fail(err, MESH_E_INVALID, "ImagesFrom has at most %d bytes", WORD_MAX);
+	if (r->stack && *body_text(body, "ImagesFrom"))
+		return mesh_fail(err, MESH_E_FORBIDDEN,
+		                 "ImagesFrom: only an administrator may take the images of another stack");
 	if (body_number(body, "Timeout") < 0 || body_number(body, "RollbackOf") < 0)
 		return mesh_fail(err, MESH_E_INVALID, "Timeout and RollbackOf cannot be negative");
 	if (json_object_get(body, "Warned") && !are_warning_keys(json_object_get(body, "Warned")))
@@ -243,7 +246,17 @@ static void read_origin_of_images(struct attempt *t)
 		return;
 
 	t->draft.release.images_from = *stack ? xstrdup(stack) : NULL;
-	t->draft.release.own_builds = json_is_true(json_object_get(t->body, "OwnBuilds"));
+	/* A key builds nothing, and a push builds only under the stack's own names. */
+	t->draft.release.own_builds = t->r->stack || json_is_true(json_object_get(t->body, "OwnBuilds"));
+}
+
+/* The mark is in the record itself, because an administrator's rollback copies that into a release without limits. */
+static char *source_text(const struct attempt *t)
+{
+	json_auto_t *source = json_copy(json_object_get(t->body, "Source"));
+	if (t->r->stack)
+		json_object_set_new(source, "Limited", json_true());
+	return json_dumps(source, JSON_COMPACT);
 }
 
 static void read_draft(struct attempt *t)
@@ -257,7 +270,7 @@ static void read_draft(struct attempt *t)
 		.limited = t->r->stack && store_level(t->r->store) >= STORE_LEVEL_PRIVATE,
 	};
 	read_origin_of_images(t);
-	t->draft.plan.source = json_dumps(json_object_get(t->body, "Source"), JSON_COMPACT);
+	t->draft.plan.source = source_text(t);
 
 	struct step step;
 	for (size_t i = 0; step_at(t->body, i, &step); i++) {
@@ -528,8 +541,10 @@ static void remember_warnings(const struct attempt *t, struct store_tx *tx, cons
 {
 	const struct store *s = store_tx_base(tx);
 	const json_t *keys = json_object_get(t->body, "Warned");
-	const struct md_release *before = release_newest(s, release->stack);
+	const struct md_release *before = release_last_warned(s, release->stack, release->limited);
 	if (store_level(s) < STORE_LEVEL_PRIVATE)
+		return;
+	if (t->r->stack && !release->limited) /* A key has repeated an administrator's release. */
 		return;
 
 	struct md_release *e = store_tx_edit(tx, STORE_RELEASE, release->meta.id);

@@ -56,8 +56,10 @@ static void api_mesh_stack_inspect(struct req *r)
 		jw_kbool(&w, "Limited", true);
 	jw_kint(&w, "WayBack", (int64_t)stack_way_back(r->store, r->arg[0]));
 	write_drift(&w, r->store, all.len ? all.data[all.len - 1] : NULL);
+
+	const struct md_release *last = release_last_warned(r->store, r->arg[0], r->stack != NULL);
 	jw_key(&w, "Warned");
-	jw_strs(&w, all.len ? &all.data[all.len - 1]->warned : &(struct str_list){ 0 });
+	jw_strs(&w, last ? &last->warned : &(struct str_list){ 0 });
 
 	jw_kopen(&w, "Releases", '[');
 	for (size_t i = all.len; i--;)

@@ -8,6 +8,7 @@
 #include "base/spec/folders.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/model/objects/node.h"
+#include "control/model/volumes/plugins.h"
 #include "control/model/volumes/stamp.h"
 #include "control/model/volumes/standby.h"
 
@@ -441,7 +442,7 @@ static bool keeps_driver(const struct store *s, const struct md_volume *v, const
 {
 	const struct md_node node = { .description.hostname = c->hostname };
 	CLEAN_VEC struct volume_services users = { 0 };
-	if (c->driver && v->copies.n == 1)
+	if (md_driver_is_plugin(c->driver) && v->copies.n == 1)
 		volume_services(s, v->name, &node, &users);
 	return users.len > 0;
 }

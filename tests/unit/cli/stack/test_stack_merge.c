@@ -3,7 +3,6 @@
 #include "cli/core/http.c"
 #include "tests/support/no_daemon.h"
 #include "cli/stack/release/steps.c"
-#include "cli/stack/images/build_names.c"
 #include "cli/stack/merge.c"
 #include "tests/support/test.h"
 

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What the key of a stack may change, and that somebody has decided it for each field, label and route. */
+#include "base/spec/warning_keys.h"
 #include "control/api/access/access.h"
 #include "control/api/access/stack_routes.h"
 #include "control/api/router.h"
 #include "control/manager/admission/stack_fields.h"
 #include "control/model/labels/known.h"
 #include "control/model/labels/labels.h"
+#include "control/model/labels/one_off.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/secret.h"
 #include "tests/support/api_asks.h"
@@ -103,22 +105,17 @@ static const char *const closed[] = {
 	"POST /containers/create",
 	"POST /containers/prune",
 	"GET /containers/{}/top",
-	"GET /containers/{}/stats",
 	"POST /containers/{}/kill",
 	"POST /containers/{}/stop",
 	"POST /containers/{}/start",
 	"POST /containers/{}/restart",
-	"POST /containers/{}/wait",
-	"POST /containers/{}/attach",
 	"GET /containers/{}/attach/ws",
-	"POST /containers/{}/resize",
 	"POST /containers/{}/pause",
 	"POST /containers/{}/unpause",
 	"POST /containers/{}/rename",
 	"POST /containers/{}/update",
 	"GET /containers/{}/changes",
 	"GET /containers/{}/export",
-	"PUT /containers/{}/archive",
 	"DELETE /containers/{}",
 	"DELETE /containers/{}/{}",
 	"GET /containers/{}/{}/json",
@@ -167,6 +164,10 @@ static const char *const closed[] = {
 	"POST /_mesh/certificates/root/rotate",
 	"GET /_mesh/certificates/acme",
 	"POST /_mesh/certificates/acme",
+	"GET /_mesh/dns",
+	"POST /_mesh/dns/records",
+	"POST /_mesh/dns/forwards",
+	"POST /_mesh/dns/remove",
 	"GET /_mesh/follows",
 	"GET /_mesh/follows/{}",
 	"POST /_mesh/follows/{}/repository",
@@ -350,9 +351,13 @@ static void what_a_service_may_have(void **)
 		MOUNT("'Type':'tmpfs'"),
 		LABEL("mesh.balance", "least-connections"),
 		LABEL("mesh.split", "web=1"),
+		LABEL("mesh.srv", "sip:5060/udp"),
+		CONTAINER("'Image':'localhost/shop/web:1'"),
 	};
 	static const char *const refused[][2] = {
 		{ CONTAINER("'Image':'shop_x:1'"), "ContainerSpec.Image" },
+		{ CONTAINER("'Image':'localhost/shop_x/web:1'"), "ContainerSpec.Image" },
+		{ LABEL(MD_ONE_OFF_ORIGIN, "shop_web"), MD_ONE_OFF_ORIGIN },
 		{ SECRET("shop_x_db"), "Secrets (shop_x_db)" },
 		{ NETWORK("proxy"), "Networks (proxy)" },
 		{ NETWORK("host"), "Networks (host)" },
@@ -473,15 +478,110 @@ static void a_release_has_the_same_limits(void **)
 	assert_non_null(strstr(body(), "\"Limited\":true"));
 }
 
+static void the_builds_of_another_stack_never_become_its_own(void **)
+{
+	assert_int_equal(update("", "shop_web", CONTAINER("'Image':'localhost/shop_x/web:1'"), ""), 200);
+	assert_int_equal(update(KEY, "shop_web", CONTAINER("'Env':['A=b']"), ""), 200);
+	expect_refusal(update(KEY, "shop_web", CONTAINER("'Image':'localhost/shop_x/web:2'"), ""), "Image", "a tag");
+}
+
+#define RELEASES "/_mesh/stacks/shop/releases"
+
+static int release_warned(const char *headers, const char *commit, char letter)
+{
+	char key[WARNING_KEY_LEN + 1] = { 0 };
+	memset(key, letter, WARNING_KEY_LEN);
+	json_auto_t *j = json_pack("{s:[],s:s,s:[s]}", "Steps", "Commit", commit, "Warned", key);
+	return post(headers, RELEASES, j);
+}
+
+static void expect_warned(char letter)
+{
+	json_auto_t *stack = get("/_mesh/stacks/shop");
+	assert_int_equal(*text_at(stack, "Warned.0"), letter);
+}
+
+static void a_key_hides_no_warning(void **)
+{
+	assert_int_equal(release_warned("", "1", 'a'), 201);
+	assert_int_equal(release_warned(KEY, "1", 'k'), 200);
+	expect_warned('a');
+	assert_int_equal(release_warned(KEY, "2", 'k'), 201);
+	expect_warned('a');
+	assert_int_equal(http_do(&client, "GET", "/_mesh/stacks/shop", KEY, NULL), 200);
+	assert_non_null(strstr(body(), "\"Warned\":[\"k"));
+
+	assert_int_equal(post_text("", RELEASES, "{'Steps':[],'Commit':'3'}"), 201);
+	expect_warned('a');
+}
+
+static void a_key_cannot_pass_for_an_administrator(void **)
+{
+	expect_refusal(post_text(KEY, RELEASES, "{'Steps':[],'ImagesFrom':'shop_x'}"), "ImagesFrom", "another stack");
+	assert_int_equal(post_text(KEY, RELEASES, "{'Steps':[],'OwnBuilds':false,'Source':{'Limited':false}}"), 201);
+	json_auto_t *made = get("/_mesh/stacks/shop/status");
+	assert_true(json_is_true(at(made, "OwnBuilds")));
+
+	CLEAN_FREE char *back = xasprintf("{'Steps':[],'RollbackOf':%lld}", json_integer_value(at(made, "Number")));
+	assert_int_equal(post_text("", RELEASES, back), 201);
+	json_auto_t *source = get("/_mesh/stacks/shop/source");
+	assert_true(json_is_true(at(source, "Limited")));
+}
+
+#define RUN(stack, service) "/_mesh/stacks/" stack "/services/" service "/run"
+
+static void a_key_runs_only_what_it_may_enter(void **)
+{
+	assert_int_equal(create("", "shop", "shop_agent", BIND("/etc")), 201);
+	expect_refusal(post_text(KEY, RUN("shop", "agent"), "{}"), "Mounts (/etc)", "a privilege");
+	expect_refusal(post_text(KEY, RUN("shop_x", "web"), "{}"), "for stack shop", "another stack");
+	assert_int_equal(post_text(KEY, RUN("shop", "x_web"), "{}"), 404);
+	assert_int_equal(post_text(KEY, RUN("shop", "web"), "{'Image':'shop_x:1'}"), 400);
+
+	assert_int_equal(post_text("", RUN("shop", "agent"), "{}"), 201);
+	CLEAN_FREE char *id = created_id("ID");
+	CLEAN_FREE char *run = xasprintf("/_mesh/stacks/shop/runs/%s", id);
+	expect_refusal(http_do(&client, "POST", run, KEY, NULL), "another user's", "a renewal");
+	expect_refusal(http_do(&client, "DELETE", run, KEY, NULL), "another user's", "a removal");
+}
+
+static void a_run_has_frozen_fields_and_cannot_be_changed(void **)
+{
+	assert_int_equal(update("", "shop_web", SECRET("shop_x_db"), ""), 200);
+	assert_int_equal(post_text(KEY, RUN("shop", "web"), "{'Args':['true'],'Env':['A=b']}"), 201);
+	CLEAN_FREE char *id = created_id("ID");
+	CLEAN_FREE char *run = xasprintf("/_mesh/stacks/shop/runs/%s", id);
+	CLEAN_FREE char *path = xasprintf("/services/%s", id);
+	json_auto_t *job = get(path);
+	assert_non_null(strstr(body(), "shop_x_db"));
+
+	assert_in_range(update(KEY, id, CONTAINER("'Env':['A=c']"), ""), 400, 403);
+	json_t *step = json_pack("{s:s,s:s,s:s,s:O}", "Kind", "service", "Action", "update", "Name",
+	                         text_at(job, "Spec.Name"), "Spec", at(job, "Spec"));
+	assert_in_range(release("", json_pack("[o]", step)), 400, 403);
+
+	assert_int_equal(http_do(&client, "POST", run, KEY, NULL), 200);
+	assert_int_equal(http_do(&client, "DELETE", run, KEY, NULL), 204);
+}
+
 #define STACKS(t) cmocka_unit_test_setup_teardown(t, start_stacks, stop)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(each_field_has_a_class),     cmocka_unit_test(each_label_has_a_class),
-		SWARM(each_route_is_open_or_closed),          STACKS(what_a_service_may_have),
-		STACKS(what_an_administrator_gave_stays),     STACKS(a_privilege_freezes_the_whole_service),
-		STACKS(objects_are_judged_by_what_is_stored), STACKS(a_release_has_the_same_limits),
+		cmocka_unit_test(each_field_has_a_class),
+		cmocka_unit_test(each_label_has_a_class),
+		SWARM(each_route_is_open_or_closed),
+		STACKS(what_a_service_may_have),
+		STACKS(what_an_administrator_gave_stays),
+		STACKS(a_privilege_freezes_the_whole_service),
+		STACKS(objects_are_judged_by_what_is_stored),
+		STACKS(a_release_has_the_same_limits),
+		STACKS(the_builds_of_another_stack_never_become_its_own),
+		STACKS(a_key_hides_no_warning),
+		STACKS(a_key_cannot_pass_for_an_administrator),
+		STACKS(a_key_runs_only_what_it_may_enter),
+		STACKS(a_run_has_frozen_fields_and_cannot_be_changed),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

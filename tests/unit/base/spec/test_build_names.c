@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Each stack has its own names for the images that it builds. */
-#include "cli/stack/images/build_names.c"
+#include "base/spec/build_names.h"
 
 #include "base/core/mem.h"
 #include "control/distribution/ref.h"
@@ -33,11 +33,22 @@ static void names_are_valid_and_differ(void **)
 	}
 }
 
+static void a_build_stands_for_the_repository_of_its_file(void **)
+{
+	assert_true(build_name_shares_repository("shop:1@sha256:0", "staging", "shop:2"));
+	assert_true(build_name_shares_repository("localhost/staging/shop:1@sha256:0", "staging", "shop:2"));
+	assert_false(build_name_shares_repository("localhost/production/shop:1", "staging", "shop:2"));
+	assert_false(build_name_shares_repository("localhost/staging/shop:1", "staging", "blog:1"));
+	assert_false(
+		build_name_shares_repository("localhost/staging/shop:1", "staging", "localhost/production/shop:1"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(spellings_give_one_name),
 		cmocka_unit_test(names_are_valid_and_differ),
+		cmocka_unit_test(a_build_stands_for_the_repository_of_its_file),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "cli/stack/images/build_names.h"
+#include "base/spec/build_names.h"
 
 #include <ctype.h>
 
@@ -109,6 +109,25 @@ bool build_name_is_in(const char *name, const char *stack)
 	CLEAN_FREE char *prefix = prefix_of(stack);
 
 	return starts_with(name, prefix);
+}
+
+static char *repository_of(const char *image)
+{
+	char *name = xstrndup(image, strcspn(image, "@"));
+	char *last = strrchr(name, '/') ?: name;
+
+	last[strcspn(last, ":")] = '\0';
+	return name;
+}
+
+bool build_name_shares_repository(const char *name, const char *stack, const char *image)
+{
+	CLEAN_FREE char *has = repository_of(name);
+	CLEAN_FREE char *in_file = repository_of(image);
+	CLEAN_FREE char *built = build_name(stack, image);
+	CLEAN_FREE char *own = repository_of(built);
+
+	return streq(has, in_file) || streq(has, own);
 }
 
 bool image_names_equal(const char *a, const char *b)

@@ -12,5 +12,7 @@ char *build_name(const char *stack, const char *image);
 bool build_name_is_of(const char *name, const char *image);
 /* Is name, with a digest or without, one of this stack's own? */
 bool build_name_is_in(const char *name, const char *stack);
+/* Is name in the repository of this image of the stack's file, or in that of the stack's build of it? */
+bool build_name_shares_repository(const char *name, const char *stack, const char *image);
 /* Do both spell one name, as "shop" and "docker.io/library/shop:latest" do? Digests do not count. */
 bool image_names_equal(const char *a, const char *b);
