@@ -63,7 +63,7 @@ static int load_files(struct cli *c, struct remembered *flags, struct stack_file
 		*err = why;
 		return recalled;
 	}
-	return meaning_confirm(c, in, &(struct meaning_question){ c->args[0], flags->source }, err);
+	return meaning_confirm(c, in, &(struct meaning_question){ c->args[0], flags->trusted ?: flags->source }, err);
 }
 
 static int run_deploy(struct cli *c, struct mesh_err *err)
@@ -87,6 +87,13 @@ static int run_deploy(struct cli *c, struct mesh_err *err)
 		rc = load_files(c, &flags, &in, err);
 	if (!rc)
 		rc = stack_files_plan(c, &in, r.stack, &r.plan, err);
+
+	/* A value that a key has chosen may be the cause of any other error. */
+	struct mesh_err chosen = { 0 };
+	if (remembered_check_variables(&flags, &in, &chosen)) {
+		*err = chosen;
+		rc = chosen.code;
+	}
 	if (!rc)
 		remembered_record(&flags, &in);
 	if (!rc && flags.with_files)

@@ -44,6 +44,32 @@ static int check_builds(const json_t *opened, const json_t *edited, struct mesh_
 	return 0;
 }
 
+static bool is_from_key(const struct kept *k)
+{
+	EACH(release, jo(k->stack, "Releases"))
+		if (ji(release, "Number") == k->release)
+			return source_is_limited(k->source, release);
+	return false;
+}
+
+/* A key may have stored any files and variables, so an administrator's edit of them has the key's limits. */
+static int submit(struct cli *c, struct release_request r, const struct kept *k, struct mesh_err *err)
+{
+	JSON_CLEAN forbidden = json_array();
+
+	if (is_from_key(k) && !jb(k->stack, "Limited"))
+		r.forbidden = forbidden;
+	int rc = release_submit(c, &r, err);
+	if (json_array_size(forbidden))
+		fprintf(stderr,
+		        "note: the files of release %lld are from the stack's key or a push, so an edit of them has "
+		        "the "
+		        "same limits. Deploy your own files with meshctl stack deploy, or edit those of meshctl stack "
+		        "file --running\n",
+		        (long long)k->release);
+	return rc;
+}
+
 static int apply(struct cli *c, struct release_request r, const struct kept *k, const json_t *edit,
                  struct mesh_err *err)
 {
@@ -69,7 +95,7 @@ static int apply(struct cli *c, struct release_request r, const struct kept *k, 
 	r.plan = plan;
 	r.source = in.source;
 	r.if_version = k->version;
-	return release_submit(c, &r, err);
+	return submit(c, r, k, err);
 }
 
 static int run_edit(struct cli *c, struct mesh_err *err)

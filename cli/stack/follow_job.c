@@ -243,6 +243,12 @@ static int load_commit(struct deploy *d, struct stack_files *in, struct mesh_err
 		rc = inputs_find(&last.inputs, &from, 0, err);
 	if (rc)
 		return rc;
+	if (!d->forbidden && remembered_key_chose_meaning(&last) && streq(variable(d, STACK_READ_AS), ""))
+		return mesh_fail(
+			err, MESH_E_INVALID,
+			"release %lld has its --read-as from the stack's key. Choose compose or swarm yourself: "
+			"meshctl stack follow --env " STACK_READ_AS "=compose %s",
+			last.release, d->stack);
 	inputs_add_dotenv(&last.inputs, &from);
 
 	const char *first = last.inputs.files.v[0];

@@ -15,6 +15,7 @@ void remembered_fini(struct remembered *r)
 {
 	inputs_fini(&r->inputs);
 	json_decref(r->source);
+	json_decref(r->trusted);
 	json_decref(r->variables);
 }
 
@@ -100,16 +101,31 @@ void remembered_record(const struct remembered *r, const struct stack_files *in)
 
 /* ---- recalling ---- */
 
-/* A stack's key must not choose which of an administrator's files are read into that stack. */
-static int refuse_chosen_files(struct cli *c, const json_t *source, long long release, struct mesh_err *err)
+static int fetch_sources(struct cli *c, const char *name, const json_t *about, struct remembered *out,
+                         struct mesh_err *err)
 {
-	if (flag_given(c, "env-file") || !json_array_size(jo(source, "Options.EnvFiles")))
-		return 0;
-	return mesh_fail(
-		err, MESH_E_USAGE,
-		"release %lld was deployed with the stack's key, so its --env-file is not used for yours. Name "
-		"the file with --env-file, or go on without it: --env-file /dev/null",
-		release);
+	EACH(one, jo(about, "Releases")) {
+		if (!jb(one, "HasSource") || (out->by_key && jb(one, "Limited")))
+			continue;
+
+		JSON_CLEAN source = NULL;
+		long long number = ji(one, "Number");
+		int rc = api_get(c, &source, err, "/_mesh/stacks/%s/source?release=%lld", name, number);
+		if (rc)
+			return rc;
+
+		bool limited = source_is_limited(source, one);
+		if (!out->source) {
+			out->source = TAKE(source);
+			out->release = number;
+			out->by_key = limited && !jb(about, "Limited");
+		} else if (!limited) {
+			out->trusted = TAKE(source);
+		}
+		if (!out->by_key || out->trusted)
+			break;
+	}
+	return 0;
 }
 
 int remembered_fetch(struct cli *c, const char *stack, struct remembered *out, struct mesh_err *err)
@@ -118,15 +134,8 @@ int remembered_fetch(struct cli *c, const char *stack, struct remembered *out, s
 	JSON_CLEAN about = NULL;
 	int rc = api_get(c, &about, err, "/_mesh/stacks/%s", name);
 
-	EACH(one, jo(about, "Releases")) {
-		if (!jb(one, "HasSource"))
-			continue;
-		out->release = ji(one, "Number");
-		rc = api_get(c, &out->source, err, "/_mesh/stacks/%s/source?release=%lld", name, out->release);
-		if (!rc && jb(one, "Limited") && !jb(about, "Limited"))
-			rc = refuse_chosen_files(c, out->source, out->release, err);
-		break;
-	}
+	if (!rc)
+		rc = fetch_sources(c, name, about, out, err);
 	if (rc != MESH_E_FORBIDDEN && !stack_route_missing(c, rc))
 		return rc;
 	*err = (struct mesh_err){ 0 };
@@ -322,28 +331,148 @@ static void recall_profiles(struct remembered *r)
 }
 
 /* A record without the list and without env files has all its variables from the environment. */
+static json_t *environment_of(const json_t *source)
+{
+	const json_t *listed = jo(source, "Options.Environment");
+	json_t *variables = json_object(), *value;
+	const char *name;
+
+	json_object_foreach(jo(source, "Variables"), name, value) {
+		bool of_environment = listed ? list_find(listed, "", name) != NULL : !jo(source, "Options.EnvFiles");
+		if (of_environment && json_is_string(value))
+			json_object_set(variables, name, value);
+	}
+	return variables;
+}
+
+/* A variable that a key has dropped is among them, so that remembered_check_variables learns whether the files use it. */
 static void recall_variables(struct cli *c, struct remembered *r)
 {
-	const json_t *listed = jo(r->source, "Options.Environment");
-	const char *name;
-	json_t *value;
+	const struct str_list *forgotten = flag_list(c, "forget");
+	JSON_CLEAN trusted = environment_of(r->trusted);
 
-	r->variables = json_object();
-	json_object_foreach(jo(r->source, "Variables"), name, value) {
-		bool of_environment = listed ? list_find(listed, "", name) != NULL : !jo(r->source, "Options.EnvFiles");
-		if (of_environment && !strs_has(flag_list(c, "forget"), name))
-			json_object_set(r->variables, name, value);
+	r->variables = environment_of(r->source);
+	json_object_update_missing(r->variables, trusted);
+	for (size_t i = 0; i < forgotten->n; i++)
+		json_object_del(r->variables, forgotten->v[i]);
+}
+
+/* ---- what a key has chosen ---- */
+
+/* A key must choose neither which of an administrator's files are read, nor the values in fields that it cannot change. */
+static int refuse_chosen(const struct remembered *r, const struct str_list *inputs, struct mesh_err *err)
+{
+	if (!inputs->n)
+		return 0;
+
+	for (size_t i = 0; i < inputs->n; i++)
+		fprintf(stderr, "not taken from release %lld: %s\n", r->release, inputs->v[i]);
+	return mesh_fail(err, MESH_E_INVALID,
+	                 "release %lld has its inputs from the stack's key or a push, and no administrator's release "
+	                 "confirms those above. Nothing has changed: give them yourself, and deploy again",
+	                 r->release);
+}
+
+/* An empty list means the same as none. */
+static bool key_changed(const struct remembered *r, const char *option)
+{
+	const json_t *a = jo(r->source, option), *b = jo(r->trusted, option);
+	bool a_is_empty = !a || (json_is_array(a) && !json_array_size(a));
+	bool b_is_empty = !b || (json_is_array(b) && !json_array_size(b));
+
+	return r->by_key && !(a_is_empty && b_is_empty) && !json_equal(a, b);
+}
+
+bool remembered_key_chose_meaning(const struct remembered *r)
+{
+	return key_changed(r, "Options.ReadAs");
+}
+
+static bool key_changed_files(const struct remembered *r)
+{
+	const json_t *files = jo(r->source, "Files"), *trusted = jo(r->trusted, "Files");
+
+	if (json_array_size(files) != json_array_size(trusted) ||
+	    !*js(r->source, "Folder") != !*js(r->trusted, "Folder"))
+		return true;
+	for (size_t i = 0; i < json_array_size(files); i++)
+		if (!streq(js(json_array_get(files, i), "Name"), js(json_array_get(trusted, i), "Name")))
+			return true;
+	return key_changed(r, "Options.Files") || key_changed(r, "Options.FilesFound") ||
+	       key_changed(r, "Options.NoFolder");
+}
+
+static void list_chosen_files(struct cli *c, const struct remembered *r, struct str_list *out)
+{
+	const struct remembered trusted = { .source = r->trusted, .inputs = r->inputs };
+	CLEAN_STRS struct str_list later = { 0 };
+
+	if (!key_changed_files(r) || strs_has(&r->inputs.files, "-"))
+		return;
+	if (!r->inputs.files.n) {
+		strs_add(out, "the stack files. Name each with -c");
+		return;
+	}
+
+	later_files(c, r, &later);
+	later_files(c, &trusted, &later);
+	for (size_t i = 0; i < later.n; i++) {
+		CLEAN_FREE char *text =
+			xasprintf("the file %.200s. Name it with -c, or with --forget to go on without it", later.v[i]);
+		if (!has_file(&r->inputs.files, later.v[i]))
+			strs_add_once(out, text);
 	}
 }
+
+static int check_flags(struct cli *c, const struct remembered *r, struct mesh_err *err)
+{
+	CLEAN_STRS struct str_list chosen = { 0 };
+
+	if (getenv(STACK_ISOLATED)) {
+		if (remembered_key_chose_meaning(r) && !r->inputs.read_as &&
+		    streq(getenv(STACK_VARIABLE STACK_READ_AS), ""))
+			strs_add(&chosen,
+			         "the meaning of the file. Set the variable " STACK_READ_AS " to compose or swarm");
+		return refuse_chosen(r, &chosen, err);
+	}
+
+	list_chosen_files(c, r, &chosen);
+	if (key_changed(r, "Options.EnvFiles") && !r->inputs.env_files.n)
+		strs_add(&chosen, "the env files. Name each with --env-file, or none with --env-file /dev/null");
+	if (key_changed(r, "Options.Profiles") && !flag_given(c, "profile") && !getenv("COMPOSE_PROFILES"))
+		strs_add(&chosen, "the profiles. Name each with --profile, or none with --profile ''");
+	if (!jo(r->source, "Options.Shipped") != !jo(r->trusted, "Options.Shipped") && !flag_given(c, "with-files"))
+		strs_add(&chosen, "whether mounted files are sent. Add --with-files or --with-files=false");
+	if (remembered_key_chose_meaning(r) && !r->inputs.read_as && streq(getenv(STACK_READ_AS), ""))
+		strs_add(&chosen, "the meaning of the files. Add --read-as compose or --read-as swarm");
+	return refuse_chosen(r, &chosen, err);
+}
+
+int remembered_check_variables(const struct remembered *r, const struct stack_files *in, struct mesh_err *err)
+{
+	JSON_CLEAN of_key = environment_of(r->source);
+	JSON_CLEAN trusted = environment_of(r->trusted);
+	CLEAN_STRS struct str_list chosen = { 0 };
+
+	for (size_t i = 0; r->by_key && i < in->recalled.n; i++) {
+		const char *name = in->recalled.v[i];
+		if (!json_equal(json_object_get(of_key, name), json_object_get(trusted, name)))
+			strs_addf(&chosen, "the variable %s. Set it, or go on without it: --forget %s", name, name);
+	}
+	return refuse_chosen(r, &chosen, err);
+}
+
+/* ---- choosing ---- */
 
 int remembered_choose(struct cli *c, struct remembered *r, struct mesh_err *err)
 {
 	inputs_read_flags(c, &r->inputs);
 	r->with_files = flag_bool(c, "with-files");
-	if (getenv(STACK_ISOLATED))
-		return 0;
+	int rc = r->by_key ? check_flags(c, r, err) : 0;
+	if (rc || getenv(STACK_ISOLATED))
+		return rc;
 
-	int rc = recall_files(c, r, err);
+	rc = recall_files(c, r, err);
 	if (rc)
 		return rc;
 	if (!flag_given(c, "with-files") && jo(r->source, "Options.Shipped")) {

@@ -197,3 +197,8 @@ struct compose_opts source_replay(const json_t *record)
 		.as_compose = jb(record, "Options.AsCompose"),
 	};
 }
+
+bool source_is_limited(const json_t *record, const json_t *release)
+{
+	return jb(record, "Limited") || jb(release, "Limited");
+}

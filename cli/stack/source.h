@@ -13,6 +13,7 @@
  *                           "Files":[the names of Files, alike], "FilesFound":true: nobody has named them,
  *                           "Environment":[the Variables that no file has given],
  *                           "AsCompose":true: as in compose_opts, "ReadAs":the owner's choice of that}
+ *           Limited        true: the manager has got the record from a stack's key or a push
  *         The files and variables that only secrets use are not recorded.
  */
 #pragma once
@@ -29,3 +30,5 @@ struct source_recorder {
 struct compose_opts source_record(struct source_recorder *r, const struct compose_file *files, size_t n);
 /* Returns options that borrow the record. */
 struct compose_opts source_replay(const json_t *record);
+/* Has a stack's key or a push written the record, or chosen it by a rollback? release is the one that has it. */
+bool source_is_limited(const json_t *record, const json_t *release);

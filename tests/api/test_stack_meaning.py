@@ -154,7 +154,7 @@ def test_a_stack_remembers_its_inputs(project: Project) -> None:
     assert project.env() == ["PAY=live", "TAG=2"]
 
     assert "Removing service st_b" in project.deploy("--forget", "prod.yaml", "--forget", "TAG", "--profile", "", "--prune")
-    assert "note:" not in project.deploy("-c", "compose.yaml") and project.env() == ["PAY=test", "TAG=1"]
+    assert "note: using" not in project.deploy("-c", "compose.yaml") and project.env() == ["PAY=test", "TAG=1"]
 
 
 def test_a_seed_runs_once_and_a_job_when_asked(project: Project) -> None:
