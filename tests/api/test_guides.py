@@ -43,3 +43,10 @@ def test_the_example_of_an_egress_address_runs(lab: Lab, tmp_path: Path) -> None
         run_guide(lab, tmp_path, "egress", {"192.0.2.50": address})
     finally:
         lab.meshctl(1, "address", "rm", "--force", address, rc=None)
+
+
+@pytest.mark.long
+def test_the_examples_of_staging_run(tmp_path: Path) -> None:
+    """They leave users and images behind, so they have a lab of their own."""
+    with Lab("s", nodes=1) as lab:
+        run_guide(lab, tmp_path, "staging", {"registry.example.org/shop": "mesh-demo"})

@@ -96,6 +96,85 @@ def test_a_key_gains_nothing_outside(team: Lab, client: str, tmp_path: Path) -> 
         assert "cannot build" in refused("stack", "deploy", "--build", "-c", "-", "staging", stdin=stack_file(build=str(tmp_path)))
 
 
+def test_a_key_has_the_daily_commands(team: Lab, tmp_path: Path) -> None:
+    (tmp_path / "note").write_text("copied\n")
+    ci(team, MESHCTL, "cp", str(tmp_path / "note"), "staging_web:/data/note")
+    assert ci(team, MESHCTL, "stack", "run", "--entrypoint", "sh", "staging", "web", "--", "-c", "cat /data/note; exit 3", rc=3) == "copied\n"
+    assert "staging_web" in ci(team, MESHCTL, "stats", "--no-stream", "staging")
+    assert "user=ci" in team.meshctl(2, *window(), "--filter", "event=attach").stdout
+    assert any("-run-" in line and "user=ci" in line for line in team.meshctl(1, *window(), "--filter", "type=service").stdout.splitlines())
+
+    assert "Mounts (/etc)" in ci(team, MESHCTL, "stack", "run", "staging", "agent", rc=125)
+    other = container(team, "production_web")
+    assert "does not belong" in ci(team, MESHCTL, "stats", "--no-stream", other, rc=1)
+    ci(team, MESHCTL, "cp", str(tmp_path / "note"), f"{other}:/data/note", rc=1)
+    assert "for stack staging" in ci(team, MESHCTL, "stack", "deploy", "--images-from", "production", "-c", "-", "staging", stdin=stack_file(), rc=1)
+
+
+def test_a_key_reads_but_does_not_enter_a_kept_task(team: Lab, tmp_path: Path) -> None:
+    failing = stack_file(entrypoint=["sh", "-c", "echo broken; exit 1"], deploy={**QUICK, "update_config": {"monitor": "5s"}})
+    ci(team, MESHCTL, "stack", "deploy", "--detach=false", "-c", "-", "staging", stdin=failing, rc=1)
+    number = str(team.get(1, "/_mesh/stacks/staging/status")["Number"])
+    team.meshctl(1, "service", "rm", "staging_web")
+
+    def kept() -> list[Any]:
+        tasks = [team.get(1, f"/tasks/{task}") for task in team.get(1, f"/_mesh/stacks/staging/status?release={number}&tasks=1")["Tasks"]]
+        return [task for task in tasks if not task["Spec"]["ContainerSpec"].get("Mounts")]
+
+    task = wait_for(kept)[0]
+    assert "broken" in ci(team, MESHCTL, "stack", "logs", "--release", number, "staging")
+    assert "kept only for its log" in ci(team, MESHCTL, "exec", task["Status"]["ContainerStatus"]["ContainerID"], "true", rc=1)
+    team.meshctl(1, "stack", "deploy", "--detach=false", "-c", "-", "staging", stdin=stack_file())
+
+
+def test_an_administrator_takes_over_nothing_from_a_key(team: Lab, tmp_path: Path) -> None:
+    def deploy(*flags: str, rc: int = 0, **variables: str) -> str:
+        p = team.client(MESHCTL, "stack", "deploy", *flags, "notes", env=dict(admin, **variables), rc=rc)
+        return str(p.stderr)
+
+    def version() -> str:
+        return str(team.get(1, "/_mesh/stacks/notes")["Version"])
+
+    for name, flags in ("notes", ["--stack", "notes"]), ("boss", []):
+        team.meshctl(1, "user", "add", name, *flags, "-o", f"{team.config}/{name}")
+    limited, admin = (dict(key(team), DOCKER_CERT_PATH=f"{team.config}/{name}") for name in ("notes", "boss"))
+    web = {"image": IMAGE, "environment": {"A": "${A}", "B": "${B:-none}", "C": "${C}"}, "deploy": {"replicas": 0, "labels": {"x": "frozen"}}}
+    main, more, values = (str(tmp_path / name) for name in ("main.yml", "more.yml", "values"))
+    Path(main).write_text(json.dumps({"services": {"web": web}}))
+    Path(more).write_text(json.dumps({"services": {"web": {"environment": {"D": "d"}}}}))
+    Path(values).write_text("")
+    deploy("-c", main, A="1", B="1", C="1")
+    team.client(MESHCTL, "stack", "deploy", "-c", main, "-c", more, "--env-file", values, "--profile", "p", "--with-files", "--read-as", "swarm",
+                "--forget", "B", "notes", env=dict(limited, A="2"))
+    keys_release = str(team.get(1, "/_mesh/stacks/notes/status")["Number"])
+
+    opened = team.meshctl(1, "stack", "file", "--format", "json", "notes").stdout
+    assert "has the same limits" in team.meshctl(1, "stack", "edit", "notes", stdin=opened.replace("frozen", "thawed"), rc=1).stderr
+    team.meshctl(1, "stack", "edit", "notes", stdin=opened.replace("none", "nothing"))
+    team.meshctl(1, "stack", "rollback", "--to", keys_release, "notes")
+
+    before = version()
+    said = deploy("-c", main, rc=1)
+    assert all(word in said for word in ("more.yml", "--env-file", "--profile", "--with-files", "--read-as"))
+    assert "the stack files" in deploy(rc=1)
+    given = ["-c", main, "--forget", more, "--env-file", "/dev/null", "--profile", "", "--with-files=false", "--read-as", "compose"]
+    said = deploy(*given, rc=1)
+    assert "variable A" in said and "variable B" in said and "variable C" not in said
+    assert version() == before
+
+    deploy(*given, "--forget", "B", A="3")
+    deploy("-c", main)
+    assert team.get(1, "/services/notes_web")["Spec"]["TaskTemplate"]["ContainerSpec"]["Env"] == ["A=3", "B=none", "C=1"]
+
+
+def test_a_volume_that_binds_a_path_is_a_privilege(team: Lab, tmp_path: Path) -> None:
+    team.meshctl(2, "volume", "create", "-o", "type=none", "-o", "o=bind", "-o", f"device={tmp_path}", "by-hand")
+    team.meshctl(1, "service", "create", "-d", "--name", "staging_hand", "--label", "com.docker.stack.namespace=staging", "--replicas", "0",
+                 "--mount", "source=by-hand,target=/m", IMAGE)
+    wait_for(lambda: "Mounts (by-hand)" in ci(team, MESHCTL, "service", "update", "--detach", "--env-add", f"A={time.time()}", "staging_hand", rc=None))
+    team.meshctl(1, "service", "rm", "staging_hand")
+
+
 def test_a_key_forwards_ports(team: Lab, network: Network) -> None:
     laptop = Place(network, "laptop", "/run/netns/" + team.client("ip", "netns", "identify").stdout.strip())
     task = Place(network, "web", f"/proc/{wait_for(lambda: team.running('staging_web'))[0]['Status']['ContainerStatus']['PID']}/ns/net")
