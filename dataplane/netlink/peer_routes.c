@@ -125,7 +125,7 @@ static int remove_address(struct mnl_socket *s, const struct ip_addr *ip, int tu
 
 static int set_address(struct mnl_socket *s, const struct peer_route *r, bool has_rule, int tunnel)
 {
-	int rc = set_route_from(s, r);
+	int rc = r->device ? set_route_from(s, r) : 0;
 	if (!rc && !has_rule)
 		rc = change_rule(s, RTM_NEWRULE, &r->addr);
 	return rc ? rc : change_route_to(s, RTM_NEWROUTE, &r->addr, tunnel);

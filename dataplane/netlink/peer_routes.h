@@ -10,8 +10,8 @@
 
 struct peer_route {
 	struct ip_addr addr, gateway;
-	unsigned prefix; /* of its family */
-	const char *device;
+	unsigned prefix;    /* of its family */
+	const char *device; /* NULL: the address gets only its route to the tunnel */
 };
 
 /* Also removes the routes of other addresses. tunnel: the index of the device behind which the peers are. -errno. */

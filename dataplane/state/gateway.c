@@ -12,6 +12,7 @@ static SCHEMA(SF(1, ID, "id", id, 0),
               SF(4, I64, "expires_at", expires_at, 0),
               SF(5, STR, "endpoint", endpoint, 0),
               SF_LIST(6, "grants", grants, dp_grant, 0),
+              SF(8, MAP, "resolvers", resolvers, 0),
               SF(7, MAP, "hosts", hosts, 0));
 #undef T
 

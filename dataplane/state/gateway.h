@@ -21,6 +21,8 @@ struct dp_peer {
 	int64_t expires_at; /* ns since 1970; 0: never */
 	char *endpoint;     /* "ADDRESS PORT", from which a gateway has last heard it; may be NULL */
 	SCH_LIST(struct dp_grant) grants;
+	/* This maps its address on each network that is gone to that network's gateway, which its file may have as name server. */
+	struct str_map resolvers;
 	struct str_map hosts; /* a host name that is open to it -> the gateway address by which it reaches the proxy */
 };
 

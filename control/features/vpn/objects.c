@@ -99,6 +99,22 @@ static void put_peer(const struct store *s, const struct md_vpn *v, const struct
 	}
 }
 
+/* WireGuard gives an address to one peer only, and a network with a chosen subnet may have given it to another. */
+static void put_resolvers(const struct store *s, struct dp_gateway *o)
+{
+	CLEAN_MAP struct map taken = { 0 };
+
+	LIST_EACH(&o->peers, const struct dp_peer, p)
+		LIST_EACH(&p->grants, const struct dp_grant, g)
+			map_put(&taken, g->addr, o);
+	LIST_EACH(&o->peers, struct dp_peer, out) {
+		const struct md_peer *p = store_get(s, STORE_PEER, out->id.s);
+		LIST_EACH(&p->grants, const struct md_grant, g)
+			if (g->addr && !map_put(&taken, g->addr, o))
+				smap_set(&out->resolvers, g->addr, g->gateway);
+	}
+}
+
 static void name_gateway(const struct world_ref *ref, bool del, void *change)
 {
 	struct dp_change *c = change;
@@ -121,6 +137,7 @@ static bool fill_gateway(const struct store *s, const struct world_ref *ref, voi
 	bytes_set(&o->private_key, v->private_key.p, v->private_key.n);
 	STORE_EACH(s, STORE_PEER, struct md_peer, p)
 		put_peer(s, v, p, LIST_ADD(&o->peers));
+	put_resolvers(s, o);
 	vpn_put_hosts(s, o);
 	return true;
 }

@@ -281,7 +281,9 @@ static char *network_privilege(const struct store *s, const struct md_network_co
 
 	for (size_t i = 0; i < c->aliases.n; i++)
 		beyond |= reads_labels(c->aliases.v[i]);
-	return beyond ? xasprintf(FIELDS_ATTACHMENT " (%s)", n ? n->spec.name : c->target) : NULL;
+	if (!beyond)
+		return NULL;
+	return xasprintf(FIELDS_ATTACHMENT " (%s)", n ? n->spec.name : c->target);
 }
 
 char *stack_privilege(const struct store *s, const struct str_map *labels, const struct md_task_spec *task)

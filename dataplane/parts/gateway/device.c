@@ -147,6 +147,13 @@ static void add_addresses(const struct device_peer *p, struct rules_addresses *o
 		a.names_only = false;
 		vec_push(out, a);
 	}
+
+	a.device = NULL;
+	a.names_only = true;
+	LIST_EACH(&p->peer->resolvers, const struct str_pair, r)
+		if (r->key && r->value && !ip_addr_parse(r->key, &a.addr, NULL) &&
+		    !ip_addr_parse(r->value, &a.gateway, NULL))
+			vec_push(out, a);
 }
 
 static int set_rules(const struct device *d, const struct node *node, const struct rules_addresses *all,

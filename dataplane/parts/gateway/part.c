@@ -120,14 +120,6 @@ static void add_network(const struct node *node, struct dp_attach *a, const netw
 		*LIST_ADD(&a->nets) = (struct dp_attach_net){ .network = *network, .addr = xstrdup(addr) };
 }
 
-static void add_attach(struct dp_attach *a, struct gateway_attaches *out)
-{
-	if (a->nets.n)
-		vec_push(out, a);
-	else
-		dp_attach_free(a);
-}
-
 static void add_hosts(struct dp_attach *a, const struct dp_peer *p)
 {
 	LIST_EACH(&p->hosts, const struct str_pair, host) {
@@ -150,7 +142,7 @@ static void add_peers(struct gateway_part *self, const struct dp_gateway *g, str
 		LIST_EACH(&p->grants, const struct dp_grant, grant)
 			add_network(self->node, a, &grant->network, grant->addr);
 		add_hosts(a, p);
-		add_attach(a, out);
+		vec_push(out, a); /* Without a network it still has its resolver. */
 	}
 }
 
@@ -178,7 +170,10 @@ void gateway_prepare(struct gateway_part *self, struct gateway_attaches *out)
 
 	struct dp_attach *a = attach_new(self, DP_ATTACH_GATEWAY, &g->id);
 	add_network(self->node, a, &g->ingress, g->addr);
-	add_attach(a, out);
+	if (a->nets.n)
+		vec_push(out, a);
+	else
+		dp_attach_free(a);
 	add_peers(self, g, out);
 }
 

@@ -92,6 +92,9 @@ static void put_forward(const struct writer *w)
 		put_proxy_forward(w);
 	buf_printf(w->text, " iifname \"%s\" %s saddr @peers %s daddr != @barred oifname . %s saddr @links accept\n",
 	           w->in->tunnel, ip, ip, ip);
+	/* A host name may lead a peer to a network's gateway, at whose other ports it should not wait. */
+	buf_printf(w->text, " iifname \"%s\" %s saddr @peers %s daddr @barred meta l4proto tcp reject with tcp reset\n",
+	           w->in->tunnel, ip, ip);
 	buf_printf(w->text, " iifname . %s daddr != @links drop\n", ip);
 	buf_printf(w->text, " %s daddr != @peers drop\n", ip);
 	buf_puts(w->text, " ct state established,related accept\n");
@@ -127,7 +130,9 @@ static void add_address(const struct writer *w, const struct rules_address *a)
 	char addr[IP_ADDR_TEXT_MAX], gateway[IP_ADDR_TEXT_MAX], broadcast[IP_ADDR_TEXT_MAX];
 
 	add_peer(w, ip_addr_format(&a->addr, addr), a->left_ms);
-	add_element(w, "barred", "%s, %s", addr, ip_addr_format(&a->gateway, gateway));
+	ip_addr_format(&a->gateway, gateway);
+	if (a->device)
+		add_element(w, "barred", "%s, %s", addr, gateway);
 	if (!a->names_only)
 		add_element(w, "links", "\"%s\" . %s", a->device, addr);
 	if (a->server)
@@ -136,7 +141,8 @@ static void add_address(const struct writer *w, const struct rules_address *a)
 		return;
 
 	const struct ip_addr all = broadcast_of(a);
-	add_element(w, "barred", "%s", ip_addr_format(&all, broadcast));
+	if (a->device)
+		add_element(w, "barred", "%s", ip_addr_format(&all, broadcast));
 	add_element(w, "dns_udp", "%s . %s : %s . %u", addr, gateway, w->in->resolver, a->dns_udp_port);
 	add_element(w, "dns_tcp", "%s . %s : %s . %u", addr, gateway, w->in->resolver, a->dns_tcp_port);
 	if (a->has_hosts)

@@ -18,8 +18,8 @@
 struct rules_address {
 	struct ip_addr addr, gateway;
 	unsigned prefix;    /* of its family */
-	const char *device; /* on its network */
-	bool names_only;    /* The network has no IPv4, so this address serves only to ask the resolver. */
+	const char *device; /* on its network; NULL while that is gone */
+	bool names_only;    /* The network is gone or has no IPv4, so this address serves only to ask the resolver. */
 	bool server;
 	bool has_hosts;  /* Some host name is open to the peer. */
 	int64_t left_ms; /* until the peer expires; 0: it never does */

@@ -119,7 +119,8 @@ def test_an_edited_file_gains_nothing(site: Site) -> None:
         for address in N1, gateway, "203.0.113.9", site.nas.addresses(six=True)[0]:
             assert is_silent(laptop, address, 9000, "" if ":" in address else own), address
         assert is_silent(laptop, site.near.address("shop"), 8000, nas), "it cannot pose as another peer"
-        assert is_silent(laptop, gateway, 8080, own), "a published port of the node"
+        with pytest.raises(ConnectionRefusedError):  # a published port of the node
+            laptop.ask(gateway, 8080, source=own)
         assert laptop.run("dig", "+short", "+time=1", "+tries=1", "-b", own, f"@{gateway}", "other", rc=None).stdout.strip() != site.cluster.vip("other", "bank")
     finally:
         laptop.down()
@@ -182,6 +183,7 @@ def test_the_file_outlasts_its_network(site: Site, tmp_path: Path) -> None:
         assert peer.wait_answer(site.cluster.vip("other", "bank"), 8000).client == peer.addresses()[1]
         n1.meshctl("stack", "rm", "blog")
         wait_for(lambda: "does not exist" in row(site, "reader")["Problem"], 20, "the network to go")
+        assert peer.dig("other") == [site.cluster.vip("other", "bank")], "its name server outlasts the network"
         site.cluster.overlay("between")
         n1.meshctl("stack", "deploy", "-d", "-c", str(file), "blog")
         site.cluster.task("blog_web")
@@ -193,7 +195,15 @@ def test_the_file_outlasts_its_network(site: Site, tmp_path: Path) -> None:
         wait_for(lambda: "does not exist" in row(site, "reader")["Problem"], 20, "the network to go")
         site.cluster.overlay("blog_default", "--subnet", "10.99.0.0/24")
         wait_for(lambda: "needs a new file" in row(site, "reader")["Problem"], 10, "the word about the file")
-        assert "peer reader needs a new file" in n1.meshctl("doctor", rc=None).stdout
+        assert "peer reader needs a new file" in n1.meshctl("doctor", "--no-connect", rc=None).stdout
+        assert peer.dig("other") == [site.cluster.vip("other", "bank")]
+
+        n1.meshctl("dns", "add", "office.test", "192.0.2.77")
+        peer.down()
+        peer.up(n1.meshctl("vpn", "add", "lonely", "--network", "between").stdout)
+        n1.meshctl("network", "rm", "between")
+        wait_for(lambda: "does not exist" in row(site, "lonely")["Problem"], 20, "the network to go")
+        assert wait_for(lambda: peer.dig("office.test"), 10, "an answer without any network") == ["192.0.2.77"]
     finally:
         n1.meshctl("vpn", "rm", "reader")
         peer.down()

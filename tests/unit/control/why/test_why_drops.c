@@ -240,9 +240,9 @@ static void the_advice_for_a_stack_keeps_the_entries_of_other_callers(void **)
 		0);
 
 	const char *text = assess("shop");
-	const char *first = strstr(text, "\"shop_api\"");
+	const char *first = strstr(text, "\"api\"");
 	assert_non_null(first);
-	assert_non_null(strstr(first, "\"shop_api,shop_cron\""));
+	assert_non_null(strstr(first, "\"api,cron\""));
 }
 
 static void each_refused_peer_is_proposed(void **)
