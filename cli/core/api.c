@@ -40,6 +40,8 @@ const char *api_prefix(const struct cli *c)
 static int code_of_status(int status)
 {
 	switch (status) {
+	case 403:
+		return MESH_E_FORBIDDEN;
 	case 404:
 		return MESH_E_NOT_FOUND;
 	case 409:

@@ -222,7 +222,7 @@ static int learn_rights(struct cli *c, struct dashboard *d, struct mesh_err *err
 	/* The daemon refuses such a user before it asks the leader, so another answer need not be waited for. */
 	struct http_request req = { .method = "GET", .path = "/configs/-", .timeout_ms = 5000 };
 	rc = api_call(c, &req, NULL, NULL);
-	d->read_only = flag_bool(c, "read-only") || (rc == MESH_E_RUNTIME && c->http->parser.status == 403);
+	d->read_only = flag_bool(c, "read-only") || rc == MESH_E_FORBIDDEN;
 	return 0;
 }
 

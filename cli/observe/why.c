@@ -90,7 +90,7 @@ static int ask(struct cli *c, json_t **answer, struct mesh_err *err)
 		             !flag_bool(c, "no-connect"));
 	if (rc && err->cause == CAUSE_NO_ROUTE)
 		return mesh_fail(err, rc, "this daemon cannot explain: it is no meshd");
-	if (rc != MESH_E_RUNTIME && rc != API_UNAVAILABLE)
+	if (rc != MESH_E_RUNTIME && rc != MESH_E_FORBIDDEN && rc != API_UNAVAILABLE)
 		return rc;
 	if (err->cause == CAUSE_NO_LEADER)
 		*answer = own_answer(

@@ -25,5 +25,5 @@ int stack_objects(struct cli *c, const char *kind, const char *stack, json_t **o
 
 bool stack_route_missing(const struct cli *c, int rc)
 {
-	return rc == MESH_E_NOT_FOUND || (rc == MESH_E_RUNTIME && c->http && c->http->parser.status == 403);
+	return rc == MESH_E_NOT_FOUND || (rc == MESH_E_FORBIDDEN && c->http && c->http->parser.status == 403);
 }

@@ -186,6 +186,20 @@ def test_a_key_forwards_ports(team: Lab, network: Network) -> None:
     assert "user=ci" in team.meshctl(2, *window(), "--filter", "event=port-forward").stdout
 
 
+def test_a_key_deploys_a_file_that_has_a_build(team: Lab, tmp_path: Path) -> None:
+    (tmp_path / "Dockerfile").write_text(f"FROM {IMAGE}\n")
+    text = stack_file(build=str(tmp_path))
+    ci(team, MESHCTL, "stack", "deploy", "--detach=false", "-c", "-", "staging", stdin=text)
+    assert team.get(1, "/services/staging_web")["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"].startswith(IMAGE)
+
+    deploy = "stack", "deploy", "-c", "-", "staging"
+    text = json.dumps({"services": {"app": {"image": "app", "build": str(tmp_path), "deploy": {"replicas": 0}}}})
+    team.meshctl(1, *deploy, "--build", stdin=text)
+    assert "staging_app is up to date" in ci(team, MESHCTL, *deploy, stdin=text)
+    team.meshctl(1, "service", "rm", "staging_app")
+    assert "Error response from daemon: this key is for stack staging" in ci(team, MESHCTL, "stack", "history", "production", rc=1)
+
+
 def test_a_push_that_asks_for_more_waits(team: Lab, tmp_path: Path) -> None:
     def push(state: str, **more: Any) -> str:
         web = {"image": IMAGE, "ports": ["8090:80"], "deploy": {"replicas": 0}, **more}
