@@ -95,7 +95,7 @@ static int run_deploy(struct cli *c, struct mesh_err *err)
 		rc = chosen.code;
 	}
 	if (!rc)
-		remembered_record(&flags, &in);
+		rc = remembered_record(&flags, &in, err);
 	if (!rc && flags.with_files)
 		local_name_untracked(&local, &in.compose.warnings);
 	if (!rc && !r.built)

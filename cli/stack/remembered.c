@@ -73,13 +73,8 @@ static void record_variables(const struct remembered *r, const struct stack_file
 	const char *name;
 
 	json_object_foreach(jo(in->source, "Variables"), name, value) {
-		const json_t *before = json_object_get(r->variables, name);
 		if (in->env.get(in->env.arg, name) || strs_has(&in->recalled, name))
 			json_array_append_new(names, json_string(name));
-		else if (before && !json_equal(before, value))
-			fprintf(stderr,
-			        "warning: release %lld had %s from the environment. It now has the value of a file\n",
-			        r->release, name);
 	}
 	jset(in->source, "Options.Environment", names);
 
@@ -88,7 +83,42 @@ static void record_variables(const struct remembered *r, const struct stack_file
 		        in->recalled.v[i], r->release);
 }
 
-void remembered_record(const struct remembered *r, const struct stack_files *in)
+/* Has the owner named other env files than the release had, and does one of them set the variable? */
+static bool is_named_anew(const struct remembered *r, const struct stack_files *in, const char *name)
+{
+	return r->names_env_files && cv_get(in->variables, name) &&
+	       !json_equal(jo(in->source, "Options.EnvFiles"), jo(r->source, "Options.EnvFiles"));
+}
+
+/* The message has no values, which may be secret. */
+static int check_replaced(const struct remembered *r, const struct stack_files *in, struct mesh_err *err)
+{
+	CLEAN_BUF struct buf flags = { 0 };
+	const char *name;
+	json_t *value;
+
+	json_object_foreach(jo(in->source, "Variables"), name, value) {
+		const json_t *before = json_object_get(r->variables, name);
+		if (!before || json_equal(before, value) || in->env.get(in->env.arg, name))
+			continue;
+		if (is_named_anew(r, in, name)) {
+			fprintf(stderr,
+			        "note: release %lld had %s from the environment. It now comes from --env-file\n",
+			        r->release, name);
+			continue;
+		}
+		fprintf(stderr, "release %lld had %s from the environment, and %s has another value\n", r->release,
+		        name, cv_get(in->variables, name) ? "an env file" : ".env");
+		buf_printf(&flags, " --forget %s", name);
+	}
+	if (!flags.len)
+		return 0;
+	return mesh_fail(err, MESH_E_INVALID,
+	                 "nothing has changed. Set each such variable again, or take the file's value:%s",
+	                 buf_str(&flags));
+}
+
+int remembered_record(const struct remembered *r, const struct stack_files *in, struct mesh_err *err)
 {
 	if (r->inputs.env_files.n)
 		jset(in->source, "Options.EnvFiles", recorded_paths(in->source, &r->inputs.env_files));
@@ -97,6 +127,7 @@ void remembered_record(const struct remembered *r, const struct stack_files *in)
 	if (r->inputs.searched && !r->inputs.env_files.n)
 		jset(in->source, "Options.FilesFound", json_true());
 	record_variables(r, in);
+	return check_replaced(r, in, err);
 }
 
 /* ---- recalling ---- */
@@ -487,7 +518,8 @@ int remembered_choose(struct cli *c, struct remembered *r, struct mesh_err *err)
 		        r->release);
 	recall_variables(c, r);
 
-	if (!r->inputs.env_files.n)
+	r->names_env_files = r->inputs.env_files.n;
+	if (!r->names_env_files)
 		rc = recall_env_files(c, r, err);
 	inputs_add_dotenv(&r->inputs, &stack_files_machine);
 	return rc;

@@ -15,6 +15,7 @@ struct remembered {
 	struct stack_inputs inputs;
 	json_t *variables; /* {name: value}: those that the release had from the environment */
 	bool with_files;
+	bool names_env_files; /* The deploy has named them itself. */
 };
 
 /* Sets source, release, by_key and trusted. */
@@ -31,6 +32,9 @@ struct remembered {
 bool remembered_key_chose_meaning(const struct remembered *r);
 /* The result borrows r. */
 struct stack_names remembered_names(const struct remembered *r);
-/* Adds the inputs to the record of files that are planned, and prints a note about the variables of the release. */
-void remembered_record(const struct remembered *r, const struct stack_files *in);
+/*
+ * Adds the inputs to the record of files that are planned, and prints a note about the variables of the release.
+ * It fails if a file would replace a value that the release had from the environment.
+ */
+[[nodiscard]] int remembered_record(const struct remembered *r, const struct stack_files *in, struct mesh_err *err);
 void remembered_fini(struct remembered *r);

@@ -157,6 +157,27 @@ def test_a_stack_remembers_its_inputs(project: Project) -> None:
     assert "note: using" not in project.deploy("-c", "compose.yaml") and project.env() == ["PAY=test", "TAG=1"]
 
 
+@pytest.mark.parametrize("before", ["", "version: '3.8'\n"], ids=["compose", "swarm"])
+def test_a_dotenv_replaces_no_variable_of_the_shell(project: Project, before: str) -> None:
+    text = f"services: {{a: {{{BOX}, deploy: {{replicas: 0}}, environment: ['DB=${{DB}}']}}}}"
+    write(project.folder, {"compose.yaml": before + text})
+    project.deploy(DB="proddb")
+    write(project.folder, {"compose.yaml": text})
+    assert "is up to date" in project.deploy()
+    write(project.folder, {".env": "DB=devdb", "other.env": "DB=otherdb"})
+    said = project.deploy(rc=1)
+    assert "Set each such variable again" in said and "--forget DB" in said and "devdb" not in said and "proddb" not in said
+    assert "is up to date" in project.deploy(DB="proddb")
+    project.deploy("--forget", "DB")
+    assert "is up to date" in project.deploy() and project.env() == ["DB=devdb"]
+
+    project.deploy(DB="proddb")
+    project.deploy("--env-file", "other.env")
+    assert project.env() == ["DB=otherdb"]
+    project.deploy(DB="proddb")
+    assert "--forget DB" in project.deploy(rc=1) and project.env() == ["DB=proddb"]
+
+
 def test_a_seed_runs_once_and_a_job_when_asked(project: Project) -> None:
     def states(service: str) -> list[str]:
         return [t["Status"]["State"] for t in lab.tasks(service)]
