@@ -76,7 +76,7 @@ static int run_deploy(struct cli *c, struct mesh_err *err)
 		                     .built = flag_bool(c, "build"),
 		                     .with_registry_auth = flag_bool(c, "with-registry-auth") };
 	struct local_files local = { 0 };
-	struct stack_files in = { .ship_arg = &local };
+	struct stack_files in = { .stack = r.stack, .ship_arg = &local };
 	struct remembered flags __attribute__((cleanup(remembered_fini))) = { 0 };
 	local.folder = in.workdir;
 	int rc = release_read_flags(c, &r, err);

@@ -73,7 +73,7 @@ static int submit(struct cli *c, struct release_request r, const struct kept *k,
 static int apply(struct cli *c, struct release_request r, const struct kept *k, const json_t *edit,
                  struct mesh_err *err)
 {
-	struct stack_files in __attribute__((cleanup(stack_files_fini))) = { 0 };
+	struct stack_files in __attribute__((cleanup(stack_files_fini))) = { .stack = c->args[0] };
 	JSON_CLEAN source = edit_input_source(edit, k->source);
 	JSON_CLEAN opened = NULL;
 	JSON_CLEAN edited = NULL;

@@ -125,13 +125,24 @@ static const char *dotenv_variable(struct stack_files *in, struct stack_dotenv *
 	return cv_at(d->variables, name);
 }
 
+bool stack_files_is_project(const struct stack_files *in, const char *name)
+{
+	return in->as_compose && in->stack && streq(name, STACK_PROJECT);
+}
+
 static const char *variable(void *arg, const char *name)
 {
 	struct stack_files *in = arg;
 	const char *value = in->env.get(in->env.arg, name);
 
+	if (stack_files_is_project(in, name))
+		return in->stack;
 	if (value)
 		return value;
+	if (in->as_compose && streq(name, STACK_PROJECT) && !getenv(STACK_ISOLATED))
+		strs_add_once(&in->warnings,
+		              "a deploy sets " STACK_PROJECT
+		              " to the stack's name, which is not known here: set it in the environment");
 	if (cv_get(in->variables, name))
 		return cv_at(in->variables, name);
 
@@ -233,6 +244,7 @@ static void warn_of_beside(struct stack_files *in)
 static int load(struct stack_files *in, const struct compose_opts *from, struct mesh_err *err)
 {
 	in->env = from->env;
+	in->as_compose = from->as_compose;
 	in->recorder.from = *from;
 	in->recorder.from.env = (struct compose_env){ variable, in };
 	in->recorder.from.profiles = &in->profiles;
@@ -555,6 +567,7 @@ int stack_files_try(struct cli *c, struct stack_files *in, const char *stack, bo
 	opts.ship = NULL;
 	in->recalled = (struct str_list){ 0 };
 	in->reads_beside = as_compose;
+	in->as_compose = as_compose;
 	int rc = try_plan(&d, in, &opts, plan);
 	if (rc < 0 && !as_compose) { /* The files may need a variable of .env. */
 		in->reads_beside = true;
@@ -564,6 +577,7 @@ int stack_files_try(struct cli *c, struct stack_files *in, const char *stack, bo
 	strs_clear(&in->recalled);
 	in->recalled = recalled;
 	in->reads_beside = reads_beside;
+	in->as_compose = in->opts.as_compose;
 	json_decref(d.services);
 	return rc;
 }

@@ -19,6 +19,9 @@
 /* This variable stands for --read-as where a stack has no flags: in the dashboard, and when it follows a repository. */
 #define STACK_READ_AS "MESH_READ_AS"
 
+/* With the meaning of Compose, this variable is the name of the stack. */
+#define STACK_PROJECT "COMPOSE_PROJECT_NAME"
+
 /* The rows of a table of flags for a command that loads stack files. */
 /* clang-format off */
 #define STACK_FILES_FLAGS \
@@ -51,6 +54,8 @@ struct stack_files {
 	struct compose compose;
 	json_t *source; /* see source.h; complete once the plan is made */
 
+	const char *stack; /* The caller sets it before loading, if the files are for a certain stack. */
+
 	/* The caller of stack_files_load may set these two, as in compose_opts. */
 	int (*ship)(void *arg, const char *stack, const char *path, bool writable, json_t **out, struct mesh_err *err);
 	void *ship_arg;
@@ -69,6 +74,7 @@ struct stack_files {
 	struct stack_dotenv named;  /* of stack_names */
 	struct stack_dotenv beside; /* beside the first file, if there is no --env-file */
 	bool reads_beside;
+	bool as_compose;        /* the meaning with which the loader now asks for variables */
 	struct cv *passed_over; /* the variables of beside that the loader has asked for in vain */
 	const json_t *remembered;
 	json_t *replayed;
@@ -101,6 +107,8 @@ void stack_split_commas(const struct str_list *given, struct str_list *out);
 /* Plans the loaded files with one of the two meanings, for a comparison. It ships and records nothing. */
 [[nodiscard]] int stack_files_try(struct cli *c, struct stack_files *in, const char *stack, bool as_compose,
                                   json_t **plan);
+/* Does the name of the stack give this variable its value? */
+bool stack_files_is_project(const struct stack_files *in, const char *name);
 void stack_files_fini(struct stack_files *in);
 /* Prints each warning once, to standard error. */
 void stack_print_warnings(struct compose *compose);

@@ -273,7 +273,7 @@ static int deploy(struct cli *c, const json_t *job, json_t *result, struct mesh_
 		                         jo(job, "Contents"), .cli = c };
 	struct deploy d = { c, job, js(job, "Stack"), js(result, "Commit"), &repository, json_array(), json_array() };
 	JSON_CLEAN forbidden = json_array();
-	struct stack_files in = { 0 };
+	struct stack_files in = { .stack = d.stack };
 
 	if (jb(job, "Limited") && !streq(js(job, "Approved"), d.commit))
 		d.forbidden = forbidden;

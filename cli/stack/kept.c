@@ -68,7 +68,7 @@ int kept_fetch(struct cli *c, const char *stack, int64_t release, struct kept *o
 
 int kept_plan(struct cli *c, const char *stack, const struct kept *k, json_t **plan, struct mesh_err *err)
 {
-	struct stack_files in __attribute__((cleanup(stack_files_fini))) = { 0 };
+	struct stack_files in __attribute__((cleanup(stack_files_fini))) = { .stack = stack };
 	int rc = stack_files_replay(&in, k->source, err);
 
 	return rc ? rc : stack_files_compare(c, &in, stack, plan, err);

@@ -32,6 +32,12 @@ static void add_change(struct str_list *out, const char *service, const char *fi
 		strs_add_once(out, line);
 		return;
 	}
+	if (strstr(field, "Mounts")) {
+		CLEAN_FREE char *line =
+			xasprintf("service %s: other mounts. A volume with a new name starts empty", service);
+		strs_add_once(out, line);
+		return;
+	}
 	if (strstr(field, STACK_IMAGE_LABEL)) /* It changes with the image. */
 		return;
 
@@ -106,7 +112,8 @@ static void print_changes(const struct str_list *changes)
 {
 	CLEAN_BUF struct buf text = { 0 };
 
-	buf_puts(&text, "Read as Compose reads them (.env, env_file, restart), the files would change what runs:\n");
+	buf_puts(&text, "Read as Compose reads them (.env, env_file, restart, " STACK_PROJECT
+	                "), the files would change what runs:\n");
 	for (size_t i = 0; i < changes->n && i < SHOWN_MAX; i++) {
 		buf_puts(&text, "    ");
 		terminal_escape(&text, changes->v[i], strlen(changes->v[i]), false);
@@ -125,6 +132,21 @@ static int ask_about_dotenv(const struct stack_files *in, const struct meaning_q
 	                 in->dotenv_advice, q->follows ? " to meshctl stack follow" : "");
 }
 
+/* May the stack run with another value of STACK_PROJECT than its name, which the files now use? */
+static bool project_changes(const struct stack_files *in, const struct meaning_question *q)
+{
+	const char *before = json_string_value(jo(q->last, "Variables." STACK_PROJECT));
+
+	if (!jo(in->source, "Variables." STACK_PROJECT))
+		return false;
+	if (before)
+		return !streq(before, q->stack);
+	EACH(file, jo(q->last, "Files"))
+		if (strstr(js(file, "Text"), "${" STACK_PROJECT) || strstr(js(file, "Text"), "$" STACK_PROJECT))
+			return true;
+	return !jb(q->last, "Options.AsCompose");
+}
+
 int meaning_confirm(struct cli *c, struct stack_files *in, const struct meaning_question *q, struct mesh_err *err)
 {
 	CLEAN_STRS struct str_list changes = { 0 };
@@ -133,16 +155,21 @@ int meaning_confirm(struct cli *c, struct stack_files *in, const struct meaning_
 		return ask_about_dotenv(in, q, err);
 	if (in->dotenv_advice)
 		strs_add(&in->compose.warnings, in->dotenv_advice);
-	if (in->read_as || !in->opts.as_compose || jb(q->last, "Options.AsCompose"))
+
+	bool is_settled = in->read_as || jb(q->last, "Options.AsCompose");
+	if (!in->opts.as_compose || (is_settled && !project_changes(in, q)))
 		return 0;
 
 	int rc = find_changes(c, in, q, &changes, err);
 	if (rc || !changes.n)
 		return rc;
 
+	print_changes(&changes);
+	if (in->read_as)
+		return 0;
+
 	CLEAN_FREE char *change = way_to(q, "compose");
 	CLEAN_FREE char *keep = way_to(q, "swarm");
-	print_changes(&changes);
 	return mesh_fail(
 		err, MESH_E_INVALID,
 		"stack %s runs with the meaning that its files have in Swarm, and nothing has changed. To keep "

@@ -73,6 +73,8 @@ static void record_variables(const struct remembered *r, const struct stack_file
 	const char *name;
 
 	json_object_foreach(jo(in->source, "Variables"), name, value) {
+		if (stack_files_is_project(in, name))
+			continue;
 		if (in->env.get(in->env.arg, name) || strs_has(&in->recalled, name))
 			json_array_append_new(names, json_string(name));
 	}
@@ -100,6 +102,8 @@ static int check_replaced(const struct remembered *r, const struct stack_files *
 	json_object_foreach(jo(in->source, "Variables"), name, value) {
 		const json_t *before = json_object_get(r->variables, name);
 		if (!before || json_equal(before, value) || in->env.get(in->env.arg, name))
+			continue;
+		if (stack_files_is_project(in, name)) /* meaning_confirm has asked about it. */
 			continue;
 		if (is_named_anew(r, in, name)) {
 			fprintf(stderr,

@@ -178,6 +178,29 @@ def test_a_dotenv_replaces_no_variable_of_the_shell(project: Project, before: st
     assert "--forget DB" in project.deploy(rc=1) and project.env() == ["DB=proddb"]
 
 
+def test_the_project_name_is_that_of_the_stack(project: Project) -> None:
+    def volume() -> Any:
+        return project.task()["ContainerSpec"]["Mounts"][0]["Source"]
+
+    lab = project.lab
+    text = f"services: {{a: {{{BOX}, deploy: {{replicas: 0}}, volumes: ['db:/db']}}}}\nvolumes: {{db: {{name: 'db-${{COMPOSE_PROJECT_NAME}}'}}}}"
+    write(project.folder, {"compose.yaml": "version: '3.8'\n" + text})
+    project.deploy()
+    write(project.folder, {"compose.yaml": text})
+    said = project.deploy(rc=1)
+    assert "A volume with a new name starts empty" in said and "--read-as swarm" in said
+    project.deploy("--read-as", "swarm")
+    assert volume() == "db-"
+
+    write(project.folder, {".env": "COMPOSE_PROJECT_NAME=shared"})
+    assert "A volume with a new name starts empty" in project.deploy("--read-as", "compose") and volume() == "db-st"
+    assert "is up to date" in project.deploy(COMPOSE_PROJECT_NAME="shell")
+    assert "--forget" not in project.deploy()
+    opened = lab.meshctl(1, "stack", "file", "--format", "json", "st").stdout
+    lab.meshctl(1, "stack", "edit", "st", stdin=opened.replace("db-$", "new-$"))
+    assert volume() == "new-st" and "not known here" in config(project.folder)
+
+
 def test_a_seed_runs_once_and_a_job_when_asked(project: Project) -> None:
     def states(service: str) -> list[str]:
         return [t["Status"]["State"] for t in lab.tasks(service)]
