@@ -265,6 +265,8 @@ static bool names_a_part(const struct remembered *r, const struct str_list *late
 {
 	const struct str_list *given = &r->inputs.files;
 
+	if (strs_has(given, "-")) /* Standard input may have any of the files. */
+		return false;
 	for (size_t i = 1; i < given->n; i++)
 		if (!has_file(later, given->v[i]))
 			return false;
@@ -274,7 +276,9 @@ static bool names_a_part(const struct remembered *r, const struct str_list *late
 /* Among other files, the place of one that is left out is not known. One that is gone has been replaced by them. */
 static int check_left_out(const struct remembered *r, const char *path, bool is_part, struct mesh_err *err)
 {
-	bool is_here = !access(path, F_OK);
+	/* Standard input has no folder in which the file could be missed. */
+	bool only_piped = r->inputs.files.n == 1 && streq(r->inputs.files.v[0], "-");
+	bool is_here = only_piped || !access(path, F_OK);
 
 	if (is_part == is_here)
 		return 0;
@@ -316,7 +320,7 @@ static int recall_files(struct cli *c, struct remembered *r, struct mesh_err *er
 	bool given = files->n, added = false;
 	int rc = given ? 0 : recall_first_file(r, err);
 
-	if (!rc && !strs_has(files, "-"))
+	if (!rc)
 		rc = recall_later_files(c, r, &added, err);
 	if (rc)
 		return rc;

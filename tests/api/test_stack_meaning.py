@@ -76,9 +76,9 @@ class Project:
     lab: Lab
     folder: Path
 
-    def deploy(self, *flags: str, rc: int = 0, **env: str) -> str:
+    def deploy(self, *flags: str, rc: int = 0, stdin: str = "", **env: str) -> str:
         p = subprocess.run([MESHCTL, "-H", f"unix://{self.lab.sock(1)}", "stack", "deploy", "-q", "--resolve-image", "never", *flags, "st"],
-                           cwd=self.folder, env=env, capture_output=True, text=True, timeout=60)
+                           cwd=self.folder, env=env, input=stdin, capture_output=True, text=True, timeout=60)
         assert p.returncode == rc, p.stdout + p.stderr
         return p.stdout + p.stderr
 
@@ -199,6 +199,26 @@ def test_the_project_name_is_that_of_the_stack(project: Project) -> None:
     opened = lab.meshctl(1, "stack", "file", "--format", "json", "st").stdout
     lab.meshctl(1, "stack", "edit", "st", stdin=opened.replace("db-$", "new-$"))
     assert volume() == "new-st" and "not known here" in config(project.folder)
+
+
+def test_a_piped_file_drops_no_other_unasked(project: Project) -> None:
+    lab, text = project.lab, f"services: {{a: {{{IDLE}, environment: {{PAY: test}}}}}}"
+    write(project.folder, {"compose.yaml": text, "prod.yaml": "services: {a: {environment: {PAY: live}}}"})
+    files = "-c", "compose.yaml", "-c", "prod.yaml"
+    project.deploy(*files)
+    assert "--forget prod.yaml" in project.deploy("-c", "-", stdin=text, rc=1)
+    assert "--forget prod.yaml" in lab.meshctl(1, "stack", "deploy", "-c", "-", "st", stdin=text, rc=1).stderr  # from another directory
+    project.deploy("-c", "-", "--dry-run", stdin=text, MESH_STACK_ISOLATED="1")
+    opened = lab.meshctl(1, "stack", "file", "--format", "json", "st").stdout
+    lab.meshctl(1, "stack", "edit", "st", stdin=opened.replace("0s", "1s"))
+    for _ in range(2):
+        project.deploy("-c", "-", "-c", "prod.yaml", stdin=text)
+
+    merged = config(project.folder, *files)
+    assert "is up to date" in project.deploy("-c", "-", "--forget", "prod.yaml", stdin=merged)
+    assert "is up to date" in project.deploy("-c", "-", stdin=merged) and project.env() == ["PAY=live"]
+    for _ in range(2):
+        project.deploy("-c", "compose.yaml", "-c", "-", stdin=merged)
 
 
 def test_a_seed_runs_once_and_a_job_when_asked(project: Project) -> None:
