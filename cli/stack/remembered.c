@@ -134,6 +134,31 @@ int remembered_record(const struct remembered *r, const struct stack_files *in, 
 	return check_replaced(r, in, err);
 }
 
+/* ---- undone releases ---- */
+
+/* A rollback copies the source of its target. If that has none, the releases in between must not stand in for it. */
+static void drop_undone(json_t *releases)
+{
+	for (size_t i = 0; i < json_array_size(releases); i++) {
+		const json_t *one = json_array_get(releases, i);
+		if (jb(one, "HasSource"))
+			return;
+
+		long long target = ji(one, "RollbackOf");
+		while (target > 0 && ji(json_array_get(releases, i + 1), "Number") > target)
+			json_array_remove(releases, i + 1);
+	}
+}
+
+/* Returns the stack with those of its releases that may give inputs, newest first. */
+static int fetch_stack(struct cli *c, const char *name, json_t **about, struct mesh_err *err)
+{
+	int rc = api_get(c, about, err, "/_mesh/stacks/%s", name);
+
+	drop_undone(jo(*about, "Releases"));
+	return rc;
+}
+
 /* ---- recalling ---- */
 
 static int fetch_sources(struct cli *c, const char *name, const json_t *about, struct remembered *out,
@@ -167,7 +192,7 @@ int remembered_fetch(struct cli *c, const char *stack, struct remembered *out, s
 {
 	CLEAN_FREE char *name = url_dup(stack);
 	JSON_CLEAN about = NULL;
-	int rc = api_get(c, &about, err, "/_mesh/stacks/%s", name);
+	int rc = fetch_stack(c, name, &about, err);
 
 	if (!rc)
 		rc = fetch_sources(c, name, about, out, err);

@@ -221,6 +221,19 @@ def test_a_piped_file_drops_no_other_unasked(project: Project) -> None:
         project.deploy("-c", "compose.yaml", "-c", "-", stdin=merged)
 
 
+def test_an_undone_release_gives_no_inputs(project: Project) -> None:
+    lab = project.lab
+    write(project.folder, {"compose.yaml": f"services: {{a: {{{IDLE}, environment: {{TAG: '${{TAG}}'}}}}}}",
+                           "bad.yml": "services: {a: {environment: {BAD: 'yes'}}}"})
+    project.deploy("--detach=false", TAG="1")
+    lab.meshctl(1, "service", "update", "-q", "--env-add", "HAND=1", "st_a")
+    project.deploy("--detach=false", "-c", "compose.yaml", "-c", "bad.yml", TAG="2")
+    lab.meshctl(1, "stack", "rollback", "st")
+    assert not lab.get(1, "/_mesh/stacks/st")["Releases"][0]["HasSource"]
+    said = project.deploy()
+    assert "bad.yml" not in said and "TAG that release 1 had" in said and project.env() == ["TAG=1"]
+
+
 def test_a_seed_runs_once_and_a_job_when_asked(project: Project) -> None:
     def states(service: str) -> list[str]:
         return [t["Status"]["State"] for t in lab.tasks(service)]
