@@ -471,7 +471,7 @@ static void list_chosen_files(struct cli *c, const struct remembered *r, struct 
 	const struct remembered trusted = { .source = r->trusted, .inputs = r->inputs };
 	CLEAN_STRS struct str_list later = { 0 };
 
-	if (!key_changed_files(r) || strs_has(&r->inputs.files, "-"))
+	if (!key_changed_files(r))
 		return;
 	if (!r->inputs.files.n) {
 		strs_add(out, "the stack files. Name each with -c");
