@@ -68,6 +68,17 @@ static int not_running(const struct atask *t, struct mesh_err *err)
 	return mesh_fail(err, MESH_E_CONFLICT, "container %s is not running", t->rec.container_id);
 }
 
+/* Records that a user ends the program. That of a service's task may have ended by itself already. */
+static void note_stop(struct atask *t)
+{
+	if (atask_standalone(t)) {
+		again_cancel(t);
+	} else if (t->sm.phase < TK_DELIVER) {
+		t->rec.stopped = true;
+		atask_save(t);
+	}
+}
+
 int agent_kill_container(struct agent *a, const char *id, const char *sig, struct mesh_err *err)
 {
 	struct mesh_err local = { 0 };
@@ -85,7 +96,7 @@ int agent_kill_container(struct agent *a, const char *id, const char *sig, struc
 	snprintf(text, sizeof(text), "%d", number);
 	atask_thaw(t);
 	if (number == SIGKILL || number == SIGTERM || number == oci_signal_parse(c->stop_signal))
-		again_cancel(t);
+		note_stop(t);
 	shim_order(t, "sig %d\n", number);
 	agent_emit(t, "kill", "signal", text);
 	return 0;
@@ -131,7 +142,7 @@ void agent_stop_container(struct agent *a, const char *id, int timeout_s, agent_
 	struct mesh_err err = { 0 };
 	struct atask *t = agent_task_of(a, id, &err);
 	if (t)
-		again_cancel(t);
+		note_stop(t);
 	bool starts = t && t->sm.desired == MD_TASK_RUNNING && t->sm.phase < TK_END;
 	if (!t || (!starts && !tk_running(&t->sm))) {
 		cb(arg, t ? 0 : err.code, &err);

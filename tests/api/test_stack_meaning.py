@@ -129,6 +129,24 @@ def test_a_stack_that_runs_is_asked_once(project: Project) -> None:
     assert project.env() == ["P=next", "Q=quoted"]
 
 
+def test_a_restart_is_not_the_programs_own_end(project: Project) -> None:
+    lab, script = project.lab, "trap 'exit 0' TERM; touch /up; while :; do sleep 1 & wait; done"
+    ends = {"a": ["restart"], "b": ["kill", "-s", "TERM"]}
+    services = {name: {"image": IMAGE, "entrypoint": ["sh", "-c", script]} for name in ends}
+    write(project.folder, {"compose.yaml": json.dumps({"services": {**services, "seed": {"image": IMAGE, "entrypoint": ["true"]}}})})
+    project.deploy("--detach")
+    wait_for(lambda: [t["Status"]["State"] for t in lab.tasks("st_seed")] == ["complete"], what="the seed to end")
+
+    old = {name: lab.wait_running(f"st_{name}", 1)[0] for name in ends}
+    for name, task in old.items():
+        lab.exec(task, "sh", "-c", "until test -e /up; do sleep 0.05; done")
+        lab.docker(lab.node_number(task), *ends[name], task["Status"]["ContainerStatus"]["ContainerID"])
+    for name, task in old.items():
+        wait_for(lambda: [t for t in lab.running(f"st_{name}") if t["ID"] != task["ID"]], 20, "the next task")
+        assert lab.get(1, f"/tasks/{task['ID']}")["Status"]["Err"] == "a user has stopped its container"
+    assert len(lab.tasks("st_seed")) == 1
+
+
 def test_a_followed_stack_is_asked_too(project: Project) -> None:
     lab, repo = project.lab, Repository(project.folder)
     text = f"services: {{a: {{{BOX}, deploy: {{replicas: 0}}, environment: ['P=${{P:-changeme}}']}}}}"

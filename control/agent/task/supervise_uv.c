@@ -71,6 +71,15 @@ static void creation_done(struct atask *t)
 	shim_make_room(t);
 }
 
+/* Under on-failure, a program that a user has stopped must not count as finished, or nothing would replace its task. */
+static bool is_cut_off(const struct atask *t)
+{
+	const struct md_restart_policy *p = t->rec.task.spec.restart;
+	if (!t->rec.stopped || t->sm.standalone || t->sm.job)
+		return false;
+	return p && p->condition == MD_RESTART_ON_FAILURE;
+}
+
 /* "exit CODE OOM START END TEXT", from the socket or TASK/exit. */
 /* cause is that of the line's text. */
 static void shim_exit(struct atask *t, const char *line, enum cause cause)
@@ -100,8 +109,13 @@ static void shim_exit(struct atask *t, const char *line, enum cause cause)
 	agent_emit(t, "die", "exitCode", exit_text);
 	if (t->sm.signalled && !t->sm.remove && !t->rec.removed)
 		agent_emit(t, "stop", NULL, NULL);
-	atask_event(t, &(struct tk_event){
-			       .kind = TK_EXIT, .code = code, .oom = oom > 0, .cause = cause, .text = line + used });
+
+	struct tk_event e = { .kind = TK_EXIT, .code = code, .oom = oom > 0, .cause = cause, .text = line + used };
+	if (!code && is_cut_off(t)) {
+		e.code = -1;
+		e.text = "a user has stopped its container";
+	}
+	atask_event(t, &e);
 }
 
 static void learn_seccomp(struct atask *t)
