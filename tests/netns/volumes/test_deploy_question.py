@@ -134,6 +134,7 @@ def test_a_followed_stack_stops_too(site: Site, tmp_path: Path) -> None:
 
 def test_a_relative_folder_belongs_to_one_stack(site: Site) -> None:
     deploy(site, "live", on_n2("./data:/d"), name="first")
+    assert "belongs to stack first" in deploy(site, "live", on_n2("./data:/d"), rc=1)
     site.lab.exec(site.lab.wait_running("first_db", 1)[0], "sh", "-c", "echo one >/d/rows")
     said = deploy(site, "live", on_n2("./data:/d"), rc=1)
     assert "belongs to stack first" in said and not site.lab.meshctl(1, "service", "ls", "-q", "--filter", "name=shop").stdout
@@ -143,6 +144,15 @@ def test_a_relative_folder_belongs_to_one_stack(site: Site) -> None:
     site.ctl(*said.rpartition("meshctl ")[2].split())
     deploy(site, "live", on_n2("./data:/d"))
     assert site.sh("db", "cat /d/rows") == ["one"]
+
+
+def test_stacks_share_code_and_settings_without_ro(site: Site) -> None:
+    check_out(site, "untidy", "1")
+    site.on_node(2, site.folder / "untidy/web.conf").write_text("conf")
+    web = service("./src:/d", "./web.conf:/web.conf", placement=ON_N2)
+    deploy(site, "untidy", web, name="first")
+    deploy(site, "untidy", web)
+    assert site.sh("db", "cat /d/main /web.conf") == ["1conf"]
 
 
 def test_different_files_on_two_nodes_stop_a_new_service(site: Site) -> None:

@@ -322,11 +322,8 @@ static bool is_new_writer(const struct store *s, const struct deploy_mount *m)
 	return !is_deployed(s, m) || deployed_mount(s, m->service, m->target)->read_only;
 }
 
-static char *refuse_second_stack(const struct sight *x, const struct deploy_mount *m)
+static char *refuse_written_folder(const struct sight *x, const struct deploy_mount *m)
 {
-	if (!(m->exclusive || m->may_be_relative) || !is_new_writer(x->s, m))
-		return NULL;
-
 	STORE_EACH(x->s, STORE_VOLUME, struct md_volume, v) {
 		const struct md_volume_user *owner = v->path ? other_owner(x->s, v, m->stack) : NULL;
 		if (!owner || !history_same_source(owner->source, m->source))
@@ -339,6 +336,83 @@ static char *refuse_second_stack(const struct sight *x, const struct deploy_moun
 			return refusal_of_other_stack(owner, &folder.state, x->now);
 	}
 	return NULL;
+}
+
+/* Returns a mount by which the service can write the source, or NULL. */
+static const struct md_mount *writable_mount(const struct md_service *svc, const char *source)
+{
+	if (svc->spec.task.container)
+		LIST_EACH(&svc->spec.task.container->mounts, const struct md_mount, m)
+			if (!m->read_only && history_same_source(m->source, source))
+				return m;
+	return NULL;
+}
+
+static bool is_written_by_own_stack(const struct store *s, const struct deploy_mount *m)
+{
+	STORE_EACH(s, STORE_SERVICE, struct md_service, svc)
+		if (streq(smap_get(&svc->spec.labels, MD_LABEL_STACK), m->stack) && writable_mount(svc, m->source))
+			return true;
+	return false;
+}
+
+/* A task that is still starting may have filled the folder before its node watches it. */
+static bool was_found_empty(const struct store *s, const struct md_service *svc, const char *path)
+{
+	struct store_list tasks = store_tasks_of_service(s, svc->meta.id);
+	for (size_t i = 0; i < tasks.n; i++) {
+		const struct md_task *t = tasks.v[i];
+		if (strs_has(&t->status.folders, path))
+			return true;
+	}
+	return false;
+}
+
+/* A path that has had files from the start has code or settings. An absent or empty one is meant for data. */
+static bool is_for_data(const struct sight *x, const struct md_service *svc, const char *path)
+{
+	if (was_found_empty(x->s, svc, path))
+		return true;
+	if (x->disks)
+		return !files_at(x, path, NULL).hostname;
+
+	CLEAN_FREE char *name = folder_name(path);
+	const struct md_volume *v = store_by_name(x->s, STORE_VOLUME, name);
+	return !v || !copies_of(x, v).has_files;
+}
+
+/* The specs count here, because a service has no record before one of its tasks has come up. */
+static char *refuse_unwritten_folder(const struct sight *x, const struct deploy_mount *m)
+{
+	if (is_written_by_own_stack(x->s, m))
+		return NULL;
+
+	CLEAN_FREE char *path = path_clean(m->source);
+	const struct md_volume_user *last = history_last(x->s, m->stack, m->service, m->target).user;
+	bool has_had_it = last && history_same_source(last->source, m->source);
+
+	STORE_EACH(x->s, STORE_SERVICE, struct md_service, svc) {
+		const char *stack = smap_get(&svc->spec.labels, MD_LABEL_STACK);
+		const struct md_mount *theirs = writable_mount(svc, m->source);
+		if (!stack || !theirs || md_labels_replaceable(&svc->spec.labels) || path_is_scratch(theirs->target))
+			continue;
+		if (has_had_it && !is_labelled(svc, theirs->target))
+			continue;
+
+		const struct md_volume_user owner = { .service = svc->spec.name,
+			                              .stack = (char *)stack,
+			                              .target = theirs->target };
+		if ((m->exclusive || is_known_as_relative(x->s, &owner)) && is_for_data(x, svc, path))
+			return refusal_of_other_stack(&owner, &(struct source_state){ path, .size = -1 }, x->now);
+	}
+	return NULL;
+}
+
+static char *refuse_second_stack(const struct sight *x, const struct deploy_mount *m)
+{
+	if (!(m->exclusive || m->may_be_relative) || !is_new_writer(x->s, m))
+		return NULL;
+	return refuse_written_folder(x, m) ?: refuse_unwritten_folder(x, m);
 }
 
 /* ---- a new folder ---- */

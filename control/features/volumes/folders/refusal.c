@@ -78,7 +78,7 @@ char *refusal_of_other_stack(const struct md_volume_user *owner, const struct so
 
 	put_title(&b, folder->title);
 	put_state(&b, folder, now);
-	buf_printf(&b, " has the data of service %s, and belongs to stack %s", owner->service, owner->stack);
+	buf_printf(&b, " is for the data of service %s, and belongs to stack %s", owner->service, owner->stack);
 	buf_puts(&b, ". To give this stack data of its own: deploy it from another directory");
 	buf_puts(&b, ". To share the data: write the absolute path into the file, and deploy with meshctl");
 	buf_printf(&b, ". To rename the stack, first: meshctl stack rm %s", owner->stack);

@@ -483,6 +483,28 @@ static void a_relative_folder_with_data_belongs_to_one_stack(void **)
 	world_close(&w);
 }
 
+static void an_empty_relative_folder_belongs_to_one_stack(void **)
+{
+	struct deploy_mount staging = mount_of("staging", "staging_db", "/p/data");
+	struct world w;
+	cluster(&w);
+	world_add_service(&w, "db", 1, folder_of_shop);
+	assert_string_equal(deploy_as(&w, staging, &nothing, &nothing), "stop"); /* No task has come up yet. */
+	assert_says(refusal, "belongs to stack shop");
+	assert_string_equal(deploy_as(&w, mount_of("shop", "worker", "/p/data"), &nothing, &nothing), "as given");
+
+	struct deploy_mount reader = staging;
+	reader.read_only = true;
+	assert_string_equal(deploy_as(&w, reader, &nothing, &nothing), "as given");
+
+	/* Files are code or settings, unless a task has found the folder empty. */
+	run(&w);
+	assert_string_equal(deploy_as(&w, staging, &files, &nothing), "found");
+	says_empty(&w, 1, "/p/data");
+	assert_string_equal(deploy_as(&w, staging, &files, &nothing), "stop");
+	world_close(&w);
+}
+
 static void folder_of_staging(struct md_service_spec *s)
 {
 	saved(s);
@@ -570,6 +592,22 @@ static void stacks_that_share_a_folder_go_on_until_one_is_removed(void **)
 	world_close(&w);
 }
 
+static void stacks_that_share_an_empty_folder_go_on(void **)
+{
+	struct world w;
+	cluster(&w);
+	world_add_service(&w, "db", 1, folder_of_shop);
+	add_release_of_shop(&w);
+	assert_false(admits(&w, (struct admission){ .from_file = true }, "staging", false));
+
+	world_add_service(&w, "staging_db", 1, folder_of_staging);
+	assert_string_equal(deploy_as(&w, mount_of("staging", "staging_db", "/p/data"), &nothing, &nothing),
+	                    "as given");
+	assert_string_equal(deploy_as(&w, mount_of("staging", "staging_new", "/p/data"), &nothing, &nothing),
+	                    "as given");
+	world_close(&w);
+}
+
 static void different_files_on_several_nodes_stop_a_new_service(void **)
 {
 	const struct wire_path more = { .has_files = true, .size = 5000 };
@@ -606,6 +644,8 @@ int main(void)
 		cmocka_unit_test(only_a_release_has_had_its_folders_compared),
 		cmocka_unit_test(a_volume_that_the_image_declares_is_a_last_source),
 		cmocka_unit_test(a_relative_folder_with_data_belongs_to_one_stack),
+		cmocka_unit_test(an_empty_relative_folder_belongs_to_one_stack),
+		cmocka_unit_test(stacks_that_share_an_empty_folder_go_on),
 		cmocka_unit_test(dockers_client_gives_a_relative_folder_no_second_writer),
 		cmocka_unit_test(stacks_that_share_a_folder_go_on_until_one_is_removed),
 		cmocka_unit_test(different_files_on_several_nodes_stop_a_new_service),
