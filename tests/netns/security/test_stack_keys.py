@@ -135,8 +135,8 @@ def test_an_administrator_takes_over_nothing_from_a_key(team: Lab, tmp_path: Pat
     def version() -> str:
         return str(team.get(1, "/_mesh/stacks/notes")["Version"])
 
-    for name, flags in ("notes", ["--stack", "notes"]), ("boss", []):
-        team.meshctl(1, "user", "add", name, *flags, "-o", f"{team.config}/{name}")
+    team.meshctl(1, "user", "add", "notes", "--stack", "notes", "-o", f"{team.config}/notes")
+    team.meshctl(1, "user", "add", "boss", "-o", f"{team.config}/boss")
     limited, admin = (dict(key(team), DOCKER_CERT_PATH=f"{team.config}/{name}") for name in ("notes", "boss"))
     web = {"image": IMAGE, "environment": {"A": "${A}", "B": "${B:-none}", "C": "${C}"}, "deploy": {"replicas": 0, "labels": {"x": "frozen"}}}
     main, more, values = (str(tmp_path / name) for name in ("main.yml", "more.yml", "values"))

@@ -50,6 +50,10 @@ def pools(lab: Lab) -> list[dict[str, object]]:
     return [{"Spec": p["Spec"], "Tag": p["Tag"], "Machines": [m["Instance"] for m in p["Machines"]]} for p in lab.get(1, "/_mesh/pools")]
 
 
+def access(lab: Lab) -> str:
+    return str(lab.meshctl(1, "user", "ls", "--format", "{{.Name}}: {{.Access}}").stdout)
+
+
 def peers(lab: Lab) -> dict[str, object]:
     """Returns what the peers' files have."""
     vpn = lab.get(1, "/_mesh/vpn")
@@ -157,6 +161,8 @@ def test_a_state_of_each_level_opens(fresh_lab):
             have["mounts"] = mounts(lab)
         if "dns" in want:
             have["dns"] = lab.get(1, "/_mesh/dns")
+        if "access" in want:
+            have["access"] = access(lab)
         if "peers" in want:
             have["peers"] = peers(lab)
         if "kept address" in want:
@@ -323,6 +329,8 @@ def make(level):
             ctl("vpn", "add", "laptop", "--network", "shop", "--expires", "800000h")
             ctl("vpn", "add", "nas", "--network", "shop", "--server")
             more["peers"] = peers(lab)
+            ctl("user", "add", "--stack", "app", "-o", os.path.join(lab.config, "ci"), "ci")
+            more["access"] = access(lab)
         with open(f"{STATE}/level-{level}.json", "w") as f:
             json.dump({**kept(lab), **more}, f, indent=1, sort_keys=True)
             f.write("\n")

@@ -46,10 +46,11 @@ def site(request: pytest.FixtureRequest) -> Iterator[Site]:
         cluster.create("near", n1, "--network", "shop")
         cluster.create("far", n2, "--network", "shop")
         cluster.create("other", n1, "--network", "bank", "-p", "8080:8000")
+        near, far, other = (cluster.task(name) for name in ("near", "far", "other"))
         assert "the VPN is off" in n1.meshctl("vpn", "add", "early", "--network", "shop", rc=1).stderr
         assert "runs on n1" in n1.meshctl("vpn", "enable", "--endpoint", N2).stdout
-        made = Site(cluster, n1, n2, client, cluster.task("near"), cluster.task("far"), cluster.task("other"),
-                    add_peer(n1, laptop, "--network", "shop"), add_peer(n1, nas, "--network", "shop", "--server"), spare, request.param)
+        made = Site(cluster, n1, n2, client, near, far, other, add_peer(n1, laptop, "--network", "shop"),
+                    add_peer(n1, nas, "--network", "shop", "--server"), spare, request.param)
         for peer in made.laptop, made.nas:
             for task in made.near, made.far:
                 peer.wait_answer(cluster.vip(task.name, "shop"), 8000)
