@@ -175,7 +175,7 @@ static void only_these_routes_are_open(void **)
 		"/_mesh/why/anonymous-volumes /_mesh/notify /_mesh/refusals /_mesh/delivery /_mesh/encryption "
 		"/_mesh/tasks /_mesh/images /_mesh/moves /_mesh/moves/x /_mesh/nodes/x /_mesh/nodes/x/drain "
 		"/_mesh/vpn /_mesh/vpn/peers /_mesh/dns /_mesh/volumes /_mesh/node/frozen /_mesh/backup "
-	        "/_mesh/backup/restore "
+		"/_mesh/backup/restore "
 		"/_mesh/addresses /_mesh/addresses/x /_mesh/routes /_mesh/certificates /_mesh/certificates/root "
 		"/_mesh/usage /_mesh/usage/nodes/x /_mesh/usage/services/x /_mesh/services/x/history "
 		"/_mesh/services/x /_mesh/users /nodes /nodes/x /services /services/x /services/x/logs /tasks /tasks/x "
