@@ -5,7 +5,7 @@ import re
 from pathlib import Path
 
 from machines import Machine, Network, Place
-from meshlab import Node, Result, run, wait_for
+from meshlab import SLOW, Node, Result, run, wait_for
 
 DEVICE = "wg0"
 # wg-quick gives the name servers to this program. Debian's would change the machine that runs the tests.
@@ -57,7 +57,7 @@ class Peer(Place):
         return [a.split("/")[0] for a in values(self.text, "Address") if (":" in a) == six]
 
     def dig(self, name: str, kind: str = "A", *options: str) -> list[str]:
-        return self.run("dig", "+short", "+time=2", "+tries=1", *options, name, kind).stdout.split()
+        return self.run("dig", "+short", f"+time={int(5 * SLOW)}", "+tries=1", *options, name, kind).stdout.split()
 
 
 def add_peer(manager: Node, place: Place, *flags: str) -> Peer:

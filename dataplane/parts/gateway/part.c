@@ -216,7 +216,7 @@ static void renew_status(struct gateway_part *self)
 	if (g && !self->problem && map_has(&self->node->tasks, g->id.s))
 		fresh.runs = wg_control_read(&self->device.control, &now) == 0;
 	str_set(&fresh.problem, self->problem);
-	for (size_t i = 0; fresh.runs && i < g->peers.n; i++)
+	for (size_t i = 0; g && fresh.runs && i < g->peers.n; i++)
 		describe_peer(self, &g->peers.v[i], device_find(&now, &g->peers.v[i].public_key), &fresh);
 	vec_fini(&now.peers);
 

@@ -171,6 +171,8 @@ int wg_control_set_key(struct wg_control *c, const uint8_t private_key[WG_KEY])
 {
 	if (c->kernel)
 		return wg_set_key(c->kernel, c->ifindex, private_key, c->port);
+	if (!c->process)
+		return -EBADF; /* The device is only peeked at. */
 
 	memcpy(c->process->private_key, private_key, WG_KEY);
 	if (c->process->pid) {

@@ -227,6 +227,7 @@ def test_connections_outlast_the_daemon(site: Site) -> None:
 def test_a_killed_process_is_replaced(site: Site, which: int) -> None:
     laptop, far = site.laptop, site.far.address("shop")
     laptop.wait_answer(far, 8000)
+    wait_for(lambda: all(p["LastEndpoint"] for p in site.n1.get("/_mesh/vpn")["Peers"] if p["Server"]), 10, "the leader to store the endpoints")
     with laptop.connected(far, ECHO_PORT) as s:
         killed = gateway_processes(site.n1)[which]
         os.kill(killed, signal.SIGKILL)

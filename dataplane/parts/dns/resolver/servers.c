@@ -23,7 +23,7 @@ static struct way way_to_domain(const struct task *t, const struct dns_table_for
 {
 	struct way way = { .servers = { .scope = f->servers.scope * 31 + t->key, .forward = f->servers.forward } };
 
-	for (uint8_t i = 0; i < f->servers.n; i++) {
+	for (size_t i = 0; i < f->servers.n; i++) {
 		bool on_overlay = !ID_EMPTY(f->networks[i]);
 		if (on_overlay && (t->peer || !dns_task_is_on(t, &f->networks[i])))
 			continue;
@@ -31,7 +31,7 @@ static struct way way_to_domain(const struct task *t, const struct dns_table_for
 		size_t place = way.servers.n++;
 		way.servers.keys[place] = (f->servers.keys[i] * 31 + t->key) | 1ULL << 63;
 		way.servers.scope = way.servers.scope * 31 + i;
-		way.to[place].index = i;
+		way.to[place].index = (uint8_t)i;
 		way.to[place].from_task = !t->peer;
 	}
 	return way;
@@ -44,8 +44,8 @@ struct way dns_way_of(const struct resolver *s, const struct task *t, const stru
 		return way_to_domain(t, f);
 
 	struct way way = { .servers = t->own.n ? t->own : s->host };
-	for (uint8_t i = 0; i < way.servers.n; i++) {
-		way.to[i].index = i;
+	for (size_t i = 0; i < way.servers.n; i++) {
+		way.to[i].index = (uint8_t)i;
 		way.to[i].from_task = t->own.n != 0;
 	}
 	return way;
