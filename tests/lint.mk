@@ -16,7 +16,7 @@ NESTED_SINCE := d29cbe61
 # clang-tidy checks the lines that are newer than 0.5.0. That takes seconds for each source, so `make lint` reads only
 # the new files, and those that have changed after the second commit. `make check-lint` reads all.
 TIDY_SINCE   := cdb616ca
-TIDY_CHANGED ?= 3e2cce61
+TIDY_CHANGED ?= c6912e2a
 .PHONY: check-lint
 check-lint: ## lint, with clang-tidy on all new code
 	$(THEN) lint TIDY_CHANGED=
