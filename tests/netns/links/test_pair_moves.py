@@ -52,7 +52,8 @@ class Site:
         self.n2.start(driver=driver, wait=False)
         self.cluster: Cluster = network.cluster({self.n1: at.n1, self.n2: at.n2}, encrypt="never")
         self.cluster.overlay("net")
-        self.cluster.create("far", self.n2, "--network", "net")
+        # On a slow machine, a move lasts long enough for the task to be replaced.
+        self.cluster.create("far", self.n2, "--network", "net", "--label", "mesh.replace.after=never")
         self.here, self.far = self.cluster.service("here", self.n1, "--network", "net"), self.cluster.task("far")
         self.here.wait_answer(self.far.address("net"), 8000)
         self.n1.meshctl("swarm", "update", f"--encrypt={setting}")
