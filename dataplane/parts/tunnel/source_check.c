@@ -11,13 +11,14 @@ static const char *family_of(bool six)
 	return six ? "ip6" : "ip";
 }
 
+/* A link that is shared with other tc programs sends copies of received packets to lo, with the sender's address. */
 static char *text_of(const struct node *node)
 {
 	CLEAN_FREE char *table = xasprintf("%s " TABLE, family_of(node_is_underlay6(node)), node->mark);
 	return xasprintf("add table %s\ndelete table %s\ntable %s {\n"
 	                 "chain source {\n"
 	                 " type filter hook output priority 0; policy accept;\n"
-	                 " udp dport %u fib saddr type != local drop\n"
+	                 " udp dport %u oifname != \"lo\" fib saddr type != local drop\n"
 	                 "}\n}\n",
 	                 table, table, table, node->config.vxlan_port);
 }
