@@ -72,8 +72,8 @@ def whole_stack_file(block: str) -> str:
 
 
 def test_every_stack_file_passes_a_dry_run(managers: Lab, tmp_path: Path, request: pytest.FixtureRequest) -> None:
-    """A warning counts as a failure, unless it is about this machine's kernel.
-    The secrets, the address and the files that the pages name are made here."""
+    """A warning counts as a failure, unless it is about this machine's kernel or says that the VPN is off.
+    The secrets, the address, the variables and the files that the pages name are made here."""
     user = "ann:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ=\n"
     for secret in "staff", "db-password", "token", "token-2":
         managers.meshctl(1, "secret", "create", secret, "-", stdin=user)
@@ -84,6 +84,7 @@ def test_every_stack_file_passes_a_dry_run(managers: Lab, tmp_path: Path, reques
     wrong = []
     for i, (page, text) in enumerate(files):
         (folder := tmp_path / str(i)).mkdir()
+        text = text.replace("${TAG}", "1").replace("${HOST}", "shop.example.org")
         # A dry run builds nothing, so a service that has only `build` gets an image in its place.
         text = re.sub(r"^( +)build:\n(\1 .*\n)+", "", text, flags=re.M) if "dockerfile_inline" in text else text
         (folder / "stack.yml").write_text(re.sub(r"^(  [\w-]+:\n    )build: \S+\n(?!    image:)", r"\1image: mesh-demo:1\n", text, flags=re.M), encoding="utf-8")
@@ -91,7 +92,7 @@ def test_every_stack_file_passes_a_dry_run(managers: Lab, tmp_path: Path, reques
             (folder / name).parent.mkdir(parents=True, exist_ok=True)
             (folder / name).write_text(user)
         p = managers.meshctl(1, "stack", "deploy", "--dry-run", "--with-files", "--resolve-image", "never", "-c", folder / "stack.yml", "shop", rc=None)
-        warnings = [line for line in p.stderr.splitlines() if "the nft driver cannot" not in line and not line.startswith("note: ")]
+        warnings = [line for line in p.stderr.splitlines() if not re.search("the nft driver cannot|because the VPN is off|^note: ", line)]
         if p.returncode or warnings or "Would create service" not in p.stdout:
             wrong.append(f"{page}:\n{text}{p.stdout}{p.stderr}")
     assert not wrong, "\n".join(wrong)
