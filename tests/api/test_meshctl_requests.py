@@ -238,7 +238,9 @@ def test_same_output(daemon, line):
         # docker prints its own structs, meshctl the daemon's JSON, so the order of keys may differ
         assert json.loads(ours.stdout) == json.loads(theirs.stdout)
     elif theirs.returncode == 0:
-        assert (ours.stdout, ours.stderr) == (theirs.stdout, theirs.stderr)
+        # By this daemon's answers, web is also the name of a stack.
+        note = "note: these are the logs of the container web. For those of the stack: meshctl stack logs web\n" if line == "logs web" else ""
+        assert (ours.stdout, ours.stderr) == (theirs.stdout, note + theirs.stderr)
     assert (ours.returncode == 0) == (theirs.returncode == 0), (theirs.stderr, ours.stderr)
     if ours.returncode:
         assert ours.stderr
