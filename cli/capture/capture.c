@@ -178,8 +178,9 @@ static void write_blocks(struct session *s)
 static int run_once(struct session *s, struct mesh_err *err)
 {
 	bool waits = pcapng_waiting(&s->file) > 0, reads = !waits || s->stopping;
+	int output = s->output_error ? -1 : s->output.fd;
 	struct pollfd fds[] = { { .fd = reads ? s->sock : -1, .events = POLLIN },
-		                { .fd = s->output_error ? -1 : s->output.fd, .events = waits ? POLLOUT : 0 },
+		                { .fd = output, .events = waits ? POLLOUT : 0 },
 		                { .fd = signal_fd, .events = POLLIN } };
 
 	if (poll(fds, ARRAY_SIZE(fds), TICK_MS) < 0)

@@ -35,7 +35,8 @@ static const json_t *same_call(const json_t *task, const json_t *call)
 static void add_call(struct top_outcomes *out, const json_t *task, const json_t *was, const json_t *is, double seconds)
 {
 	const char *own = js(task, *js(task, "Service") ? "Service" : "Task"), *other = js(is, "Peer");
-	const char *service = is_from_vpn(is) ? other : own, *peer = is_from_vpn(is) ? own : other;
+	const char *service = is_from_vpn(is) ? other : own;
+	const char *peer = is_from_vpn(is) ? own : other;
 	bool ipv6 = !streq(js(is, "Kind"), "service") && strchr(peer, ':');
 	CLEAN_FREE char *to = xasprintf(ipv6 ? "[%s]:%lld" : "%s:%lld", peer, (long long)ji(is, "Port"));
 	CLEAN_FREE char *key = xasprintf("%s %s", service, to);

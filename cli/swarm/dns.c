@@ -103,8 +103,10 @@ static int dns_ls(struct cli *c, struct mesh_err *err)
 	EACH(r, jo(all, "Records")) {
 		CLEAN_FREE char *addresses = joined(jo(r, "Addresses"));
 		const char *target = js(r, "Target");
-		add_row(rows, js(r, "Name"), *target ? "name" : "address", *target ? target : addresses,
-		        js(r, "Network"));
+		if (*target)
+			add_row(rows, js(r, "Name"), "name", target, js(r, "Network"));
+		else
+			add_row(rows, js(r, "Name"), "address", addresses, js(r, "Network"));
 	}
 	EACH(f, jo(all, "Forwards")) {
 		CLEAN_FREE char *servers = joined(jo(f, "Servers"));

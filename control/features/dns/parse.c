@@ -51,8 +51,10 @@ static void add_reverse_domains(const struct ip_addr *ip, unsigned prefix, struc
 
 	for (unsigned k = 0; k < 1u << (labels * label_bits - prefix); k++) {
 		CLEAN_BUF struct buf name = { 0 };
-		for (unsigned i = labels; i-- > 0;)
-			buf_printf(&name, v4 ? "%u." : "%x.", label_of(ip, i) + (i + 1 == labels ? k : 0));
+		for (unsigned i = labels; i-- > 0;) {
+			unsigned offset = i + 1 == labels ? k : 0;
+			buf_printf(&name, v4 ? "%u." : "%x.", label_of(ip, i) + offset);
+		}
 		strs_addf(out, "%s%s", buf_str(&name), v4 ? "in-addr.arpa" : "ip6.arpa");
 	}
 }
