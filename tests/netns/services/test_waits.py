@@ -91,7 +91,7 @@ def test_errors_lead_to_the_services_of_a_stack(lab: Lab) -> None:
     assert "Did you mean" not in lab.meshctl(1, "logs", "web", rc=1).stderr
 
     said = lab.meshctl(1, "run", "--rm", "--network", "shop_default", IMAGE, "true", rc=1).stderr
-    said = said.replace("shop_SERVICE", "shop_db").replace("IMAGE", IMAGE).replace("COMMAND", "wget -qO- http://db:8000/")
+    said = said.replace("SERVICE", "db").replace("IMAGE", IMAGE).replace("COMMAND", "wget -qO- http://db:8000/")
     commands = re.findall("`meshctl (.*?)`", said)
     in_task, _, of_job, _ = (lab.meshctl(1, *shlex.split(command)).stdout for command in commands)
     assert "host=" in in_task and "host=" in of_job

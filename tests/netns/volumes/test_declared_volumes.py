@@ -26,6 +26,11 @@ def deploy(lab: Lab, **service: object) -> str:
     return str(lab.meshctl(1, "stack", "deploy", "-d", "--resolve-image", "never", "-c", "-", "shop", stdin=stack).stderr)
 
 
+def wait_released(lab: Lab) -> None:
+    """A release that is overtaken keeps the containers of its tasks, for their logs."""
+    wait_for(lambda: lab.meshctl(1, "stack", "history", "--format", "{{.State}}", "shop").stdout.split() == ["completed"], what="the release to complete")
+
+
 def in_task(lab: Lab, script: str) -> str:
     return str(lab.exec(lab.wait_running("shop_db", 1)[0], "sh", "-c", script).stdout)
 
@@ -96,7 +101,7 @@ def test_the_volume_stays_whatever_a_new_image_declares(fresh_lab: Callable[...,
 def test_a_plain_prune_keeps_a_volume_that_was_just_written(fresh_lab: Callable[..., Lab]) -> None:
     lab = fresh_lab(nodes=1, plane="nft")
     deploy(lab, image=IMAGE, volumes=["/data"])
-    lab.wait_running("shop_db", 1)
+    wait_released(lab)
     wait_for(lambda: [c for v in lab.get(1, "/_mesh/volumes")["Volumes"] for c in v["Copies"] if c["Listed"]], what="the volume to be listed")
 
     # No event tells of this write, so the service is gone before it is reported.
@@ -169,6 +174,7 @@ def test_a_rename_with_another_image_stops_too_and_dockers_prune_leaves_the_data
     lab.meshctl(*prune, "--dry-run", stdin=stack(image=IMAGE))
 
     # Docker's client removes the old service first, as `service rm` does.
+    wait_released(lab)
     lab.docker(*prune, stdin=stack(image="pg:1"))
     wait_for(lambda: not lab.meshctl(1, "ps", "-aq", "--filter", "name=shop_db").stdout, what="the container to go")
     [rows] = Path(lab.state(1)).glob("volumes/*/_data/rows")

@@ -140,7 +140,9 @@ static struct md_volume_copy refreshed(const struct listing *l, const char *volu
 		return c;
 
 	c.file = fresh->file;
-	c.written = fresh->written;
+	/* A node looks for writes in an anonymous volume only after it has stored the volume's generation. */
+	bool is_unexamined = fresh->anonymous && !fresh->stamp.generation;
+	c.written = fresh->written || (is_unexamined && !fresh->empty);
 	c.shared = fresh->shared && !(fresh->file && fresh->written);
 	if (fresh->size >= 0)
 		c.size = fresh->size;
