@@ -14,6 +14,7 @@ struct tunnel_part {
 	uint32_t device_mtu; /* as it was last set */
 	bool encrypted;      /* The tasks have the MTU for encrypted pairs. */
 	bool checks_source;  /* The table of source_check.h stands. */
+	bool closed;         /* That table lets no packet of the tunnel out. */
 };
 
 static void follow_task(struct node *node, struct dp_task *t)
@@ -113,6 +114,21 @@ static void repair_vxlan(struct node *node, const struct dump *l)
 		log_error("cannot attach to the vxlan device error=%s", mesh_err_text(&err, rc));
 }
 
+static void keep_table(struct tunnel_part *self, bool closed, struct pass *pass)
+{
+	struct mesh_err err = { 0 };
+	if (self->checks_source && self->closed == closed)
+		return;
+
+	if (closed && !self->closed)
+		log_info("this node has moved, its tunnel is closed until the leader knows that");
+	int rc = source_check_apply(self->node, closed, &err);
+	self->closed = closed;
+	self->checks_source = !rc;
+	if (rc)
+		pass_retry(pass, mesh_err_text(&err, rc));
+}
+
 /* ---- the part ------------------------------------------------------------------------------------- */
 
 static int on_open(void *arg, const struct parts *, struct mesh_err *err)
@@ -121,6 +137,7 @@ static int on_open(void *arg, const struct parts *, struct mesh_err *err)
 	struct node *node = self->node;
 
 	self->link_mtu = node->underlay_mtu;
+	self->closed = source_check_stands(node, true);
 	int rc = wire_node(&node->wire, node->config.vxlan_port, mtu_of_device(node), err);
 	if (rc < 0)
 		return rc;
@@ -142,17 +159,27 @@ static void on_observe(void *arg, struct dump *l)
 	follow_mtu(self);
 }
 
-static void on_apply(void *arg, struct pass *pass)
+/*
+ * After a move nothing leaves in clear until the leader has heard of it, because the setting may have changed meanwhile.
+ * A driver that encrypts sends past the table, and sees to that itself.
+ */
+static void before_plan(void *arg, struct pass *pass)
 {
 	struct tunnel_part *self = arg;
-	struct mesh_err err = { 0 };
-	if (self->node->desired.all_dirty)
+	struct node *node = self->node;
+	if (node->desired.all_dirty)
 		follow_mtu(self);
 
-	int rc = self->checks_source ? 0 : source_check_apply(self->node, &err);
-	self->checks_source = !rc;
-	if (rc)
-		pass_retry(pass, mesh_err_text(&err, rc));
+	keep_table(self, !node->driver->encrypts && (self->closed || node_has_moved(node)), pass);
+}
+
+/* The tunnel opens only when the routes follow the leader's setting, and those of an earlier run are gone. */
+static void after_reports(void *arg, struct pass *pass)
+{
+	struct tunnel_part *self = arg;
+	const struct node *node = self->node;
+	if (self->closed && !node_has_moved(node) && node->nft_stands && node->swept)
+		keep_table(self, false, pass);
 }
 
 static const char *on_keep(void *arg, bool ruleset)
@@ -161,7 +188,7 @@ static const char *on_keep(void *arg, bool ruleset)
 	if (!ruleset || !self->checks_source)
 		return NULL;
 
-	self->checks_source = source_check_stands(self->node);
+	self->checks_source = source_check_stands(self->node, self->closed);
 	return self->checks_source ? NULL : "the tunnel's table";
 }
 
@@ -193,7 +220,8 @@ const struct part tunnel_part = {
 	.size = sizeof(struct tunnel_part),
 	.open = on_open,
 	.observe = on_observe,
-	.apply[BEFORE_PLAN] = on_apply,
+	.apply[BEFORE_PLAN] = before_plan,
+	.apply[AFTER_REPORTS] = after_reports,
 	.keep = on_keep,
 	.remove = on_remove,
 };

@@ -11,16 +11,35 @@ static const char *family_of(bool six)
 	return six ? "ip6" : "ip";
 }
 
-/* A link that is shared with other tc programs sends copies of received packets to lo, with the sender's address. */
-static char *text_of(const struct node *node)
+static char *table_of(const struct node *node)
 {
-	CLEAN_FREE char *table = xasprintf("%s " TABLE, family_of(node_is_underlay6(node)), node->mark);
-	return xasprintf("add table %s\ndelete table %s\ntable %s {\n"
-	                 "chain source {\n"
-	                 " type filter hook output priority 0; policy accept;\n"
-	                 " udp dport %u oifname != \"lo\" fib saddr type != local drop\n"
-	                 "}\n}\n",
-	                 table, table, table, node->config.vxlan_port);
+	return xasprintf("%s " TABLE, family_of(node_is_underlay6(node)), node->mark);
+}
+
+/* A link that is shared with other tc programs sends copies of received packets to lo, with the sender's address. */
+static void put_chain(struct buf *out, const struct node *node, const char *name, const char *verdict)
+{
+	CLEAN_FREE char *table = table_of(node);
+	buf_printf(out,
+	           "table %s {\nchain %s {\n"
+	           " type filter hook output priority 0; policy accept;\n"
+	           " udp dport %u oifname != \"lo\" %s\n"
+	           "}\n}\n",
+	           table, name, node->config.vxlan_port, verdict);
+}
+
+static void put_closing(struct buf *out, const struct node *node)
+{
+	put_chain(out, node, "moved", "drop");
+}
+
+static void put_table(struct buf *out, const struct node *node, bool closed)
+{
+	CLEAN_FREE char *table = table_of(node);
+	buf_printf(out, "add table %s\ndelete table %s\n", table, table);
+	put_chain(out, node, "source", "fib saddr type != local drop");
+	if (closed)
+		put_closing(out, node);
 }
 
 static void discard(struct node *node, bool six)
@@ -29,19 +48,28 @@ static void discard(struct node *node, bool six)
 	(void)nft_discard(node->nfnl, family_of(six), table); /* it may not be there */
 }
 
-int source_check_apply(struct node *node, struct mesh_err *err)
+int source_check_apply(struct node *node, bool closed, struct mesh_err *err)
 {
-	CLEAN_FREE char *text = text_of(node);
+	CLEAN_BUF struct buf text = { 0 };
 
 	discard(node, !node_is_underlay6(node));
-	int rc = nft_text_stands(node->nfnl, text) ? 0 : compile_once(node->nfnl, text, err);
+	if (source_check_stands(node, closed))
+		return 0;
+
+	/* A packet from the lost address could pass while the table is replaced. */
+	if (closed && source_check_stands(node, false))
+		put_closing(&text, node);
+	else
+		put_table(&text, node, closed);
+	int rc = compile_once(node->nfnl, buf_str(&text), err);
 	return rc ? mesh_wrap(err, rc, "nftables table " TABLE, node->mark) : 0;
 }
 
-bool source_check_stands(struct node *node)
+bool source_check_stands(struct node *node, bool closed)
 {
-	CLEAN_FREE char *text = text_of(node);
-	return nft_text_stands(node->nfnl, text);
+	CLEAN_BUF struct buf text = { 0 };
+	put_table(&text, node, closed);
+	return nft_text_stands(node->nfnl, buf_str(&text));
 }
 
 void source_check_remove(struct node *node)

@@ -4,6 +4,7 @@
     n1 .11 ──┬── br0 ── router ── br1 ── n2 203.0.113.12, after its move
     n2 .12 ──┘ 198.51.100
 """
+import signal
 import socket
 import threading
 from collections.abc import Iterator
@@ -12,13 +13,20 @@ from dataclasses import dataclass
 
 import pytest
 
-from machines import Cluster, Machine, Network, Task
+from machines import DRIVERS, ECHO_PORT, Cluster, Machine, Network, Task
 from meshlab import MESHD, wait_for
 from released import built
 from tap import WIREGUARD_PORT, Tap
 
 MARKER = b"password=k7Qm2"
 CLOSE = "table inet {name} {{ chain through {{ type filter hook forward priority filter; {rule} drop; }}; }}"
+
+
+def released_meshd() -> str:
+    try:
+        return str(built() / "meshd")
+    except LookupError as e:
+        pytest.skip(str(e))
 
 
 @dataclass
@@ -67,6 +75,12 @@ class Site:
         self.switch.ip("link set n2-eth0 master br1")
         self.n2.wait_answer(self.at.router, self.router.serve(9000))
 
+    def end_never(self) -> None:
+        """Changes the setting by the API, because meshctl would wait until the stopped n2 counts as down."""
+        swarm = self.n1.get("/swarm")
+        swarm["Spec"]["EncryptionConfig"]["Mode"] = "auto"
+        assert self.n1.raw("POST", f"/swarm/update?version={swarm['Version']['Index']}", swarm["Spec"])[0] == 200
+
     def close(self, name: str, rule: str) -> None:
         self.router.nft(CLOSE.format(name=name, rule=rule))
 
@@ -89,6 +103,17 @@ class Site:
 
     def wait_known(self) -> None:
         wait_for(lambda: self.n1.get("/nodes/n2")["Status"]["Addr"] == self.at.moved, 30, "the leader to know the new address")
+
+    def tunnel_route(self) -> str:
+        """Returns the route of n2's nft driver to the task on n1, or ""."""
+        return self.n2.ip(f"route show {self.here.address('net')}")
+
+    def wait_nft_routes(self) -> None:
+        """Waits until the nft driver of n2 tunnels from the new address, and sends the marker that way."""
+        wait_for(lambda: f"src {self.at.moved} " in self.tunnel_route(), 30, "the routes from the new address")
+        with self.far.socket(kind=socket.SOCK_DGRAM) as s:
+            s.sendto(MARKER, (self.here.address("net"), 9000))
+        self.n2.wait_answer(self.at.router, 9000)
 
     def assert_nothing_shown(self, when: str) -> None:
         assert not self.tap.read().marked, when
@@ -162,7 +187,7 @@ def test_a_node_that_has_missed_the_setting_and_moves(network: Network) -> None:
 
     with site.talking():
         site.n2.stop()
-        site.n1.meshctl("swarm", "update", "--encrypt=auto")
+        site.end_never()
         site.move()
         site.n2.start()
         wait_for(lambda: site.tap.seen.marked or site.n2.drops("clear"), 30, "n2 to send or drop the packets of its task")
@@ -191,12 +216,56 @@ def test_a_node_that_cannot_encrypt_is_cut_off_by_its_move(network: Network, at:
         site.here.wait_answer(site.far.address("net"), 8000)
 
 
+@pytest.mark.parametrize("at, missed", [(IPV4, "setting"), pytest.param(IPV6, "setting", marks=pytest.mark.long),
+                                        pytest.param(IPV4, "upgrade", marks=pytest.mark.long)], ids=["ipv4", "ipv6", "upgrade"])
+def test_a_node_that_cannot_encrypt_has_missed_the_setting_and_moves(network: Network, at: Addresses, missed: str) -> None:
+    site = Site(network, at, driver="nft", setting="never", program=released_meshd() if missed == "upgrade" else MESHD)
+    site.close("control", "tcp dport 2377")
+
+    with site.talking():
+        site.n2.stop()
+        site.end_never()
+        site.move()
+        site.n2.program = MESHD
+        site.n2.start(driver="nft")
+        site.wait_nft_routes()
+        site.assert_nothing_shown("before n2 knows the setting")
+
+        # The next daemon finds routes from the new address, of which it knows nothing.
+        site.n2.stop(signal.SIGKILL)
+        site.open("control")
+        site.n2.start(driver="nft")
+        wait_for(lambda: "encap" not in site.tunnel_route(), 30, "n2 to leave n1 out")
+        wait_for(lambda: "chain moved" not in site.n2.run("nft", "list", "ruleset").stdout, 30, "n2 to open its tunnel")
+    site.assert_nothing_shown("after n2 has reached the leader")
+
+    site.n1.meshctl("swarm", "update", "--encrypt=never")
+    site.here.wait_answer(site.far.address("net"), 8000)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("driver", DRIVERS)
+def test_under_never_a_node_that_moves_works_when_it_reaches_the_leader(network: Network, driver: str) -> None:
+    site = Site(network, IPV4, driver=driver, setting="never")
+    site.close("control", "tcp dport 2377")
+
+    with site.talking(), site.here.connected(site.far.address("net"), ECHO_PORT, seconds=30) as kept:
+        site.move()
+        if driver == "nft":
+            site.wait_nft_routes()
+        else:
+            wait_for(lambda: site.n2.drops("clear"), 30, "n2 to drop the packets of its task")
+        site.assert_nothing_shown("before n2 knows that the setting is the same")
+        site.open("control")
+        site.wait_known()
+        site.far.wait_answer(site.here.address("net"), 8000)
+        kept.sendall(b"still open")
+        assert kept.recv(100) == b"still open"
+
+
 @pytest.mark.long
 def test_a_worker_that_is_upgraded_and_moves_and_goes_back(network: Network) -> None:
-    try:
-        released = str(built() / "meshd")
-    except LookupError as e:
-        pytest.skip(str(e))
+    released = released_meshd()
     site = Site(network, IPV4, program=released)
     site.close("wireguard", f"udp dport {WIREGUARD_PORT}")
 
