@@ -273,6 +273,16 @@ jobs:
     assert states("st_wipe") == states("st_seed") == ["complete"]
 
 
+@pytest.mark.parametrize("before, status", [("false", 0), ("sleep 1000", 1)], ids=["failing", "serving"])
+def test_an_end_with_0_mends_a_failing_command_and_fails_for_a_server(project: Project, before: str, status: int) -> None:
+    write(project.folder, {"compose.yaml": f"services: {{seed: {{{BOX}, command: '{before}'}}}}"})
+    project.deploy()
+    wait_for(lambda: [t for t in project.lab.tasks("st_seed") if t["Status"]["State"] == ("running" if status else "failed")], what="the first task")
+
+    write(project.folder, {"compose.yaml": f"services: {{seed: {{{BOX}, command: 'true'}}}}"})
+    project.deploy("--detach=false", rc=status)
+
+
 def test_a_service_can_do_without_its_short_name(project: Project) -> None:
     lab = project.lab
     write(project.folder, {"compose.yaml": f"services: {{app: {{{BOX}, networks: {{default: {{aliases: [www], use_service_name_alias: false}}}}}}}}"})

@@ -111,7 +111,7 @@ static bool over(const struct view *v)
 static void retire_dead(struct reconcile *rec, struct slot *s, struct view *v)
 {
 	const struct md_task *t = v->t;
-	update_saw_end(rec, t);
+	update_saw_end(rec, s, t);
 	/*
 	 * A task that waits for its restart delay may end before it should run, for example without its image. It is
 	 * replaced only when the delay is over, or the spec has changed.

@@ -14,6 +14,7 @@
 #include "control/model/stacks/history.h"
 
 #define UNREACHED_NS (30 * NS_PER_SEC) /* or what the service allows for a start, if that is longer */
+#define JUST_FAILED_NS (600 * NS_PER_SEC)
 #define ENDED "failure or early termination of task %s"
 
 static struct md_update_status *edit_status(struct reconcile *rec, int state, const char *message)
@@ -137,9 +138,28 @@ static void act_on_failure(struct reconcile *rec, const char *task)
 	halt(rec, task, cause);
 }
 
-void update_saw_end(struct reconcile *rec, const struct md_task *t)
+/*
+ * Has a command that runs once succeeded, where the earlier spec has just failed? In a slot that has served until the
+ * update, even an end with status 0 is a failure.
+ */
+static bool is_mended(struct reconcile *rec, const struct slot *s, const struct md_task *t)
 {
-	if (!rec->updating || !orch_task_current(rec->orch, rec->svc, t))
+	if (t->status.state != MD_TASK_COMPLETE || restart_follows(rec, s, t))
+		return false;
+
+	for (size_t i = 0; i < s->n; i++) {
+		const struct md_task *old = s->v[i].t;
+		if (s->v[i].deleted || !md_task_failed(old) || orch_task_current(rec->orch, rec->svc, old))
+			continue;
+		if (started_at(rec) - orch_task_ended_at(old) < JUST_FAILED_NS)
+			return true;
+	}
+	return false;
+}
+
+void update_saw_end(struct reconcile *rec, const struct slot *s, const struct md_task *t)
+{
+	if (!rec->updating || !orch_task_current(rec->orch, rec->svc, t) || is_mended(rec, s, t))
 		return;
 	int64_t up = (int64_t)(intptr_t)map_get(&rec->m->up, t->meta.id);
 	if (up ? rec->orch->now - up > monitor_of(rec->config) : !of_this_update(rec, t))

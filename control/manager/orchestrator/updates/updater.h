@@ -14,7 +14,7 @@ bool update_lets_load(struct reconcile *rec, const struct md_task *t);
 /* Reads the state of the update, and starts one if tasks are outdated. */
 void update_before(struct reconcile *rec);
 /* Called for a wanted task that has ended: a failure may pause the update or roll it back. */
-void update_saw_end(struct reconcile *rec, const struct md_task *t);
+void update_saw_end(struct reconcile *rec, const struct slot *s, const struct md_task *t);
 /* Does an update start the slot's new task before it stops the old one? */
 bool update_overlaps(const struct reconcile *rec, const struct slot *s);
 /* Gives each slot its phase, and takes the census; after slots_sort_out. */
