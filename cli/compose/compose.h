@@ -61,6 +61,7 @@ struct compose {
 	struct str_list warnings;
 	struct str_list grave;    /* These warnings are about data or access, so each deploy prints them. */
 	struct str_list refusals; /* The plan must not be deployed, because of these mounts. */
+	struct str_map hidden;    /* This maps each file with contents of secrets to its text without them. */
 	bool names_pwd;           /* A file has the variable PWD. */
 	const struct compose_opts *opts;
 	enum dialect dialect; /* of the file that is being loaded */

@@ -10,6 +10,7 @@
 #include "base/core/mem.h"
 #include "cli/compose/dialect.h"
 #include "cli/compose/dotenv.h"
+#include "cli/compose/hidden.h"
 #include "cli/compose/imports.h"
 #include "cli/core/text.h"
 
@@ -337,6 +338,14 @@ static bool plain_indent(struct buf *text)
 	return any;
 }
 
+static void note_hidden(struct check *ck, const char *file, const char *text, const struct cv *root)
+{
+	CLEAN_FREE char *hidden = hidden_text(text, root);
+
+	if (hidden)
+		smap_set(&ck->c->hidden, file, hidden);
+}
+
 int load_yaml(struct check *ck, const struct compose_file *f, struct cv **root, struct mesh_err *err)
 {
 	struct buf text = { 0 };
@@ -356,6 +365,8 @@ int load_yaml(struct check *ck, const struct compose_file *f, struct cv **root, 
 		rc = yaml_read(ck->a, f->name, buf_str(&text), text.len, root, err);
 	if (!rc && !cv_is(*root, CV_MAP))
 		rc = mesh_fail(err, MESH_E_INVALID, "%s: top-level object must be a mapping", f->name);
+	if (!rc)
+		note_hidden(ck, f->name, buf_str(&text), *root);
 	buf_fini(&text);
 	return rc;
 }
@@ -389,6 +400,8 @@ static void fill_secrets(struct check *ck, struct cv *root, struct str_list *uns
 		const char *need;
 		if (!cv_is(v, CV_STR))
 			continue;
+		if (streq(v->s, HIDDEN_CONTENT))
+			v->flags |= CV_UNKNOWN;
 		if (!interpolate_text(ck->a, v->s, &env, o->keep_secrets ? &unknown : unset, &v->s, &need))
 			v->flags |= CV_FILLED;
 		if (!reader.lacks || !o->keep_secrets)
@@ -535,6 +548,7 @@ void compose_fini(struct compose *c)
 	strs_clear(&c->warnings);
 	strs_clear(&c->grave);
 	strs_clear(&c->refusals);
+	smap_clear(&c->hidden);
 	arena_fini(&c->arena);
 	c->root = NULL;
 }

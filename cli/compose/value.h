@@ -36,7 +36,7 @@ enum cv_flag {
 	CV_OVERRIDE = 2,     /* !override: replace instead of merging */
 	CV_OPEN = 4,         /* still being read */
 	CV_FILLED = 8,       /* its variables are filled in */
-	CV_UNKNOWN = 16,     /* the contents of a secret, with a variable that is not known */
+	CV_UNKNOWN = 16,     /* the contents of a secret, hidden or with a variable that is not known */
 	CV_SHORT = 32,       /* a mount in the short form whose source begins with . or ~ */
 	CV_HAS_LITERAL = 64, /* a value of an env_file that docker stack would read differently */
 	CV_RELATIVE = 128,   /* a bind mount whose source began at the file's folder */
@@ -51,6 +51,7 @@ struct cv {
 	enum cv_kind kind;
 	uint8_t flags;
 	int line;
+	uint32_t begin, end; /* A scalar of yaml_read has these characters of its text, also through an alias. */
 	const char *file;
 	const char *s; /* scalars: the text */
 	int64_t i;     /* CV_INT, CV_BOOL */

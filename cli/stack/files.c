@@ -251,6 +251,7 @@ static int load(struct stack_files *in, const struct compose_opts *from, struct 
 	in->opts = source_record(&in->recorder, in->files.data, in->files.len);
 	in->source = in->recorder.record;
 	int rc = compose_load(&in->compose, in->files.data, in->files.len, &in->opts, err);
+	source_hide(in->source, &in->compose, in->files.data);
 	const struct stack_dotenv *faulty = in->named.wanted ? &in->named : &in->beside;
 	if (faulty->wanted)
 		return mesh_fail(err, MESH_E_INVALID, "cannot look up the variable %.100s: %s", faulty->wanted,

@@ -36,6 +36,21 @@ static json_t *described(const char *stack, const json_t *specs, const json_t *n
 	                 "Variables");
 }
 
+/* Version 0.5.0 has kept files with the contents of their secrets. */
+static int fetch_source(struct cli *c, const char *stack, struct kept *k, struct mesh_err *err)
+{
+	struct stack_files in __attribute__((cleanup(stack_files_fini))) = { .stack = stack };
+	CLEAN_FREE char *arg = url_dup(stack);
+	struct mesh_err fault = { 0 };
+	int rc = api_get(c, &k->source, err, "/_mesh/stacks/%s/source?release=%lld", arg, (long long)k->release);
+	if (rc)
+		return rc;
+
+	(void)stack_files_replay(&in, k->source, &fault); /* kept_plan reports a fault of the files. */
+	source_hide(k->source, &in.compose, in.files.data);
+	return 0;
+}
+
 /* The version is read first, so a change between the requests makes it outdated. */
 int kept_fetch(struct cli *c, const char *stack, int64_t release, struct kept *out, struct mesh_err *err)
 {
@@ -59,7 +74,7 @@ int kept_fetch(struct cli *c, const char *stack, int64_t release, struct kept *o
 		release = jb(newest, "HasSource") ? ji(newest, "Number") : KEPT_RUNNING;
 	out->release = release;
 	if (release != KEPT_RUNNING)
-		return api_get(c, &out->source, err, "/_mesh/stacks/%s/source?release=%lld", arg, (long long)release);
+		return fetch_source(c, stack, out, err);
 	if (!json_array_size(services))
 		return mesh_fail(err, MESH_E_NOT_FOUND, "nothing found in stack: %s", stack);
 	out->source = described(stack, out->specs, networks);

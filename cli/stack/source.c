@@ -139,6 +139,20 @@ struct compose_opts source_record(struct source_recorder *r, const struct compos
 	return o;
 }
 
+void source_hide(json_t *record, const struct compose *c, const struct compose_file *files)
+{
+	json_t *file;
+	size_t i;
+
+	json_array_foreach(jo(record, "Files"), i, file)
+		if (smap_get(&c->hidden, files[i].name))
+			json_object_set_new(file, "Text", json_string(smap_get(&c->hidden, files[i].name)));
+
+	LIST_EACH(&c->hidden, const struct str_pair, it)
+		if (json_object_get(jo(record, "Read"), it->key))
+			json_object_set_new(jo(record, "Read"), it->key, json_string(it->value));
+}
+
 static const char *replay_variable(void *arg, const char *name)
 {
 	return json_string_value(json_object_get(jo(arg, "Variables"), name));

@@ -14,7 +14,7 @@
  *                           "Environment":[the Variables that no file has given],
  *                           "AsCompose":true: as in compose_opts, "ReadAs":the owner's choice of that}
  *           Limited        true: the manager has got the record from a stack's key or a push
- *         The files and variables that only secrets use are not recorded.
+ *         The files and variables that only secrets use are not recorded, and source_hide takes out their contents.
  */
 #pragma once
 
@@ -28,6 +28,8 @@ struct source_recorder {
 
 /* Starts r->record, which the caller owns. Returns options that pass each question on to r->from, and point to r. */
 struct compose_opts source_record(struct source_recorder *r, const struct compose_file *files, size_t n);
+/* Gives the files of the record the texts that have no contents of secrets. c has loaded these files. */
+void source_hide(json_t *record, const struct compose *c, const struct compose_file *files);
 /* Returns options that borrow the record. */
 struct compose_opts source_replay(const json_t *record);
 /* Has a stack's key or a push written the record, or chosen it by a rollback? release is the one that has it. */

@@ -132,6 +132,31 @@ def test_an_edit_changes_only_what_was_edited(s: Stack) -> None:
     assert s.container("web") == now and s.file().stderr == ""
 
 
+def test_the_contents_of_secrets_are_not_kept(s: Stack) -> None:
+    def secrets() -> list[str]:
+        return sorted(one["SecretName"] for one in s.container("web")["Secrets"])
+
+    main = f"include: [part.yml]\nservices: {{web: {{image: '{IMAGE}', secrets: [a, b], deploy: {{replicas: 0}}}}}}\nsecrets: {{a: {{content: hunter2}}}}\n"
+    (s.folder / "main.yml").write_text("\ufeff" + main)
+    (s.folder / "part.yml").write_text("secrets: {b: {content: hunter3}}\n")
+    s.lab.meshctl(1, "stack", "deploy", "-c", f"{s.folder}/main.yml", "ed")
+    assert "hunter" not in json.dumps(s.lab.get(1, "/_mesh/stacks/ed/source"))
+    assert s.file().stdout == main.replace("hunter2", '"(hidden)"')
+
+    (s.folder / "main.yml").write_text(s.file().stdout)
+    s.lab.meshctl(1, "stack", "deploy", "-c", f"{s.folder}/main.yml", "ed")
+    s.edit("replicas: 0", "replicas: 0, labels: [a=b]", "--overwrite")
+    assert secrets() == ["ed_a", "ed_b"]
+    s.edit(r'a: {content: \"(hidden)\"', "a: {content: hunter4")
+    assert secrets() == ["ed_a.2", "ed_b"] and "hunter" not in s.file("--format", "json").stdout
+
+    # This release is as version 0.5.0 has made it.
+    (s.folder / "part.yml").unlink()
+    old = {"Files": [{"Name": "old.yml", "Text": "secrets: {a: {content: hunter5}}"}], "Read": {}, "Variables": {}}
+    assert s.lab.raw(1, "POST", "/_mesh/stacks/ed/releases", {"Steps": [{"Kind": "service", "Action": "keep", "Name": "ed_web"}], "Source": old})[0] == 201
+    assert s.file().stdout == 'secrets: {a: {content: "(hidden)"}}'
+
+
 def test_an_edit_is_refused_if_the_stack_has_changed(s: Stack) -> None:
     s.deploy()
     opened = s.file("--format", "json").stdout
