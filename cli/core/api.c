@@ -62,6 +62,14 @@ static bool is_unreached_registry(const char *message)
 	return space && space[-1] != ':' && space[1] == '(';
 }
 
+/* The Engine API begins some messages with "rpc error: code = CODE desc = ", which tells a user nothing. */
+static const char *without_rpc_code(const char *message)
+{
+	const char *rest = starts_with(message, "rpc error: ") ? strstr(message, " desc = ") : NULL;
+
+	return rest ? rest + strlen(" desc = ") : message;
+}
+
 /* These refusals have no code, because Docker's engine has the same texts. They begin with no name of a user. */
 static enum cause cause_of_refusal(const char *message)
 {
@@ -78,8 +86,7 @@ static enum cause cause_of_refusal(const char *message)
 	if (is_unreached_registry(message))
 		return CAUSE_REGISTRY_UNREACHABLE;
 
-	const char *rest = starts_with(message, "rpc error: ") ? strstr(message, " desc = ") : NULL;
-	return cause_by_rules(rest ? rest + strlen(" desc = ") : message, rules);
+	return cause_by_rules(without_rpc_code(message), rules);
 }
 
 static int refused(int status, const char *body, struct mesh_err *err)
@@ -91,7 +98,7 @@ static int refused(int status, const char *body, struct mesh_err *err)
 	if (!*message)
 		message = *body ? body : status == 403 ? "this user may not do that" : "no message";
 	int rc = mesh_fail_as(err, (enum cause)ji(j, "Cause") ?: cause_of_refusal(message), code, API_REFUSAL "%s",
-	                      message);
+	                      without_rpc_code(message));
 	json_decref(j);
 	return rc;
 }

@@ -57,6 +57,16 @@ static int connect_unix(const char *path, struct mesh_err *err)
 	return TAKE_FD(fd);
 }
 
+/* A silent stream would never learn that the daemon has given it up during an outage. This ends it after 40 s. */
+static void keep_alive(int fd)
+{
+	/* None of these can fail on a TCP socket. */
+	(void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){ 1 }, sizeof(int));
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &(int){ 10 }, sizeof(int));
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &(int){ 5 }, sizeof(int));
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &(int){ 6 }, sizeof(int));
+}
+
 static int connect_tcp(const char *host, struct mesh_err *err)
 {
 	struct addrinfo hints = { .ai_socktype = SOCK_STREAM }, *list = NULL;
@@ -83,6 +93,7 @@ static int connect_tcp(const char *host, struct mesh_err *err)
 	if (fd < 0)
 		return mesh_fail(err, -saved, "Cannot connect to the mesh daemon at tcp://%s. Is meshd running?", addr);
 	(void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){ 1 }, sizeof(int)); /* else small writes wait */
+	keep_alive(fd);
 	return tls_wanted() ? tls_connect(fd, name, err) : fd;
 }
 

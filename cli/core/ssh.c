@@ -133,7 +133,7 @@ void ssh_set_arguments(const char *url, const struct str_list *args)
 /* The caller frees the array, which borrows its strings. */
 static const char **arguments(const char *url, const struct ssh_call *call, const char *control)
 {
-	const char **args = xcalloc(ARRAY_SIZE(call->args) + 3 + special_args.n, sizeof(*args)), **next = args;
+	const char **args = xcalloc(ARRAY_SIZE(call->args) + 5 + special_args.n, sizeof(*args)), **next = args;
 
 	*next++ = call->args[0];
 	if (control) {
@@ -143,6 +143,9 @@ static const char **arguments(const char *url, const struct ssh_call *call, cons
 	}
 	for (size_t i = 0; i < special_args.n && streq(url, special_url); i++)
 		*next++ = special_args.v[i];
+	/* As over TCP, a connection ends when the machine has not answered for 40 s. */
+	*next++ = "-oServerAliveInterval=10";
+	*next++ = "-oServerAliveCountMax=3";
 	memcpy(next, call->args + 1, sizeof(call->args) - sizeof(*args));
 	return args;
 }

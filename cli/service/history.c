@@ -122,6 +122,17 @@ const struct command service_history_command = {
 
 /* ---- rollback --to ---- */
 
+json_t *change_with_network_names(const json_t *spec, const json_t *networks)
+{
+	json_t *copy = json_deep_copy(spec);
+
+	EACH(attachment, jo(copy, "TaskTemplate.Networks"))
+		EACH(n, networks)
+			if (streq(js(n, "Id"), js(attachment, "Target")))
+				json_object_set(attachment, "Target", jo(n, "Name"));
+	return copy;
+}
+
 int service_rollback_to(struct cli *c, const char *name, int64_t number, struct mesh_err *err)
 {
 	CLEAN_FREE char *arg = url_dup(name);
@@ -130,7 +141,12 @@ int service_rollback_to(struct cli *c, const char *name, int64_t number, struct 
 
 	if (!flag_bool(c, "detach"))
 		delivery_note_running(c, name, running);
-	int rc = api_post(c, NULL, &answer, err, "/_mesh/services/%s/rollback?to=%lld", arg, (long long)number);
+
+	CLEAN_FREE char *version = flag_given(c, "if-version")
+	                                   ? xasprintf("&version=%lld", (long long)flag_int(c, "if-version"))
+	                                   : xstrdup("");
+	int rc = api_post(c, NULL, &answer, err, "/_mesh/services/%s/rollback?to=%lld%s", arg, (long long)number,
+	                  version);
 	if (rc)
 		return rc;
 	EACH(warning, jo(answer, "Warnings"))

@@ -10,6 +10,8 @@ extern const struct command service_history_command;
 
 /* Returns to the spec with this number in the history. */
 [[nodiscard]] int service_rollback_to(struct cli *c, const char *name, int64_t number, struct mesh_err *err);
+/* Returns a copy of the spec in which networks have their names. networks: as the API lists them. */
+json_t *change_with_network_names(const json_t *spec, const json_t *networks);
 /* Leaves out the first part of the path, unless a field of the service itself has that name too. */
 const char *change_short_field(const char *field);
 /* "Image: web:1 -> web:2", on one line. The caller frees it. */

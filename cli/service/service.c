@@ -11,6 +11,7 @@
 #include "cli/service/history.h"
 #include "cli/service/findings.h"
 #include "cli/service/progress.h"
+#include "cli/service/rollback_preview.h"
 #include "cli/service/route.h"
 #include "cli/service/service.h"
 #include "cli/service/suggest.h"
@@ -299,6 +300,19 @@ static int run_rm(struct cli *c, struct mesh_err *err)
 	return remove_each(c, "/services", "", err);
 }
 
+/* Fails if --if-version names another version than the service has. */
+static int get_unchanged(struct cli *c, const char *name, json_t **service, struct mesh_err *err)
+{
+	int rc = get_service(c, name, service, err);
+	if (rc)
+		return rc;
+
+	bool is_pinned = flag_known(c, "if-version") && flag_given(c, "if-version");
+	if (is_pinned && flag_int(c, "if-version") != ji(*service, "Version.Index"))
+		return mesh_fail(err, MESH_E_CONFLICT, "service %s has changed meanwhile", name);
+	return 0;
+}
+
 int service_rollback(struct cli *c, const char *name, const char *query, bool detach, bool quiet, struct mesh_err *err)
 {
 	JSON_CLEAN s = NULL;
@@ -307,7 +321,7 @@ int service_rollback(struct cli *c, const char *name, const char *query, bool de
 
 	if (!detach)
 		delivery_note_running(c, name, running);
-	int rc = get_service(c, name, &s, err);
+	int rc = get_unchanged(c, name, &s, err);
 	if (rc)
 		return rc;
 	findings_warn_of_files(c, "service", js(s, "ID"));
@@ -321,8 +335,20 @@ int service_rollback(struct cli *c, const char *name, const char *query, bool de
 
 static int run_rollback(struct cli *c, struct mesh_err *err)
 {
-	if (!flag_given(c, "to"))
+	bool dry_run = flag_bool(c, "dry-run");
+
+	if (flag_given(c, "format") && (!dry_run || !streq(flag_str(c, "format"), "json")))
+		return mesh_fail(err, MESH_E_USAGE, "--format needs --dry-run, and takes only json");
+	if (!dry_run && !flag_given(c, "to"))
 		return service_rollback(c, c->args[0], "", flag_bool(c, "detach"), flag_bool(c, "quiet"), err);
+
+	JSON_CLEAN service = NULL;
+	int rc = get_unchanged(c, c->args[0], &service, err);
+	if (rc)
+		return rc;
+	if (dry_run)
+		return rollback_preview_print(c, service, err);
+
 	findings_warn_of_files(c, "service", c->args[0]);
 	return service_rollback_to(c, c->args[0], flag_int(c, "to"), err);
 }
@@ -352,6 +378,9 @@ static const struct flag restart_flags[] = {
 
 static const struct flag rollback_flags[] = {
 	{ "detach", 'd', F_BOOL, NULL, NULL, "Exit immediately instead of waiting for the service to converge" },
+	{ "dry-run", 0, F_BOOL, NULL, NULL, "Only show what would change" },
+	{ "format", 0, F_STR, NULL, NULL, "With --dry-run: 'json'", "json" },
+	{ "if-version", 0, F_UINT, "index", NULL, "Refuse if the service no longer has this Version.Index" },
 	{ "quiet", 'q', F_BOOL, NULL, NULL, "Suppress progress output" },
 	{ "to", 0, F_UINT, "version", NULL, "The version in \"service history\" (default: the previous spec)" },
 };

@@ -266,6 +266,8 @@ static int run_rollback(struct cli *c, struct mesh_err *err)
 		rc = fetch_history(c, r.stack, &stack, err);
 	if (rc)
 		return rc;
+	if (flag_given(c, "if-version"))
+		r.if_version = flag_str(c, "if-version");
 	r.rollback_of = flag_given(c, "to") ? flag_int(c, "to") : ji(stack, "WayBack");
 	if (r.rollback_of <= 0)
 		return mesh_fail(err, MESH_E_NOT_FOUND,
@@ -296,6 +298,7 @@ static int run_rollback(struct cli *c, struct mesh_err *err)
 static const struct flag rollback_flags[] = {
 	{ "detach", 'd', F_BOOL, NULL, NULL, "Exit immediately instead of waiting for the stack services to converge" },
 	RELEASE_FLAGS,
+	{ "if-version", 0, F_STR, "version", NULL, "Refuse if the stack no longer has this Version" },
 	{ "to", 0, F_INT, NULL, NULL, "The number of a release in \"stack history\"" },
 	{ "with-jobs", 0, F_BOOL, NULL, NULL, "Also run the jobs that differ, such as an earlier migration" },
 };

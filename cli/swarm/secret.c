@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/text/base64.h"
 #include "base/core/buf.h"
@@ -180,15 +181,50 @@ static int config_inspect(struct cli *c, struct mesh_err *err)
 	return inspect_each(c, "/configs", "", flag_bool(c, "pretty") ? config_pretty : NULL, err);
 }
 
+/* Returns true if kept releases need the object. Docker's engine lacks the route, and the removal reports other errors. */
+static bool warn_of_releases(struct cli *c, const char *path, const char *name)
+{
+	CLEAN_FREE char *arg = url_dup(name);
+	CLEAN_BUF struct buf list = { 0 };
+	JSON_CLEAN releases = NULL;
+	struct mesh_err ignored = { 0 };
+
+	if (api_get(c, &releases, &ignored, "/_mesh%s/%s/releases", path, arg))
+		return false;
+
+	EACH(one, releases)
+		buf_printf(&list, "%srelease %lld of %s", list.len ? ", " : "", (long long)ji(one, "Number"),
+		           js(one, "Stack"));
+	if (list.len)
+		fprintf(stderr, "warning: without %s, no rollback can return to %s\n", name, buf_str(&list));
+	return list.len > 0;
+}
+
+/* A script is not asked, because it may remove the old secret after each change of a password. */
+static int remove_files(struct cli *c, const char *path, struct mesh_err *err)
+{
+	bool is_needed = false;
+
+	for (int i = 0; i < c->nargs && !flag_bool(c, "force"); i++)
+		is_needed |= warn_of_releases(c, path, c->args[i]);
+	if (is_needed && isatty(STDIN_FILENO) && !confirm("Remove it all the same?"))
+		return mesh_fail(err, MESH_E_IN_USE, "nothing was removed");
+	return remove_each(c, path, "", err);
+}
+
 static int secret_rm(struct cli *c, struct mesh_err *err)
 {
-	return remove_each(c, "/secrets", "", err);
+	return remove_files(c, "/secrets", err);
 }
 
 static int config_rm(struct cli *c, struct mesh_err *err)
 {
-	return remove_each(c, "/configs", "", err);
+	return remove_files(c, "/configs", err);
 }
+
+static const struct flag rm_flags[] = {
+	{ "force", 'f', F_BOOL, NULL, NULL, "Do not ask if a kept release needs it" },
+};
 
 static const struct flag secret_create_flags[] = {
 	{ "driver", 'd', F_STR, NULL, NULL, "Secret driver" },
@@ -246,6 +282,7 @@ static const struct command sub_secret_rm = {
 	.alias = "remove",
 	.usage = "SECRET [SECRET...]",
 	.summary = "Remove one or more secrets",
+	FLAGS(rm_flags),
 	.run = secret_rm,
 	.min = 1,
 	.max = -1,
@@ -293,6 +330,7 @@ static const struct command sub_config_rm = {
 	.alias = "remove",
 	.usage = "CONFIG [CONFIG...]",
 	.summary = "Remove one or more configs",
+	FLAGS(rm_flags),
 	.run = config_rm,
 	.min = 1,
 	.max = -1,

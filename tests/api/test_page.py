@@ -3,6 +3,7 @@
 
     client --8080--> shop_front --> shop_back        shop_vault allows only shop_back
 """
+import base64
 import http.server
 import json
 import os
@@ -17,7 +18,7 @@ import pytest
 from any_name import serve_any_name
 from browser import Browser, Dashboard
 from door import Door
-from meshlab import IMAGE, IMAGE2, SLOW, Lab, wait_for
+from meshlab import IMAGE, IMAGE2, IMAGES, MESHCTL, SLOW, Lab, wait_for
 from repository import Repository
 
 pytestmark = pytest.mark.early
@@ -65,8 +66,8 @@ class Scene:
         return set(self.lab.meshctl(1, kind, "ls", "--format", "{{.Name}}").stdout.split())
 
     def confirm(self, verb: str, command: str) -> None:
-        """The open dialog shows this command, and its button runs it."""
-        self.page.until(lambda: self.page.each(".command code") == [f"meshctl {command}"], command)
+        """The open dialog shows this command, and its button runs it. VERSION stands for any version."""
+        self.page.until(lambda: [re.sub(r"(?<=--if-version )\w+", "VERSION", line) for line in self.page.each(".command code")] == [f"meshctl {command}"], command)
         self.page.click(verb, "footer button")
         self.page.until(lambda: not self.page.js("!!document.querySelector('dialog')"), "the dialog to close")
 
@@ -161,13 +162,15 @@ def test_each_action_on_a_service(s: Scene) -> None:
     page = s.page
     page.go("#/services")
     s.act("Create a service", f"service create --detach --name web --replicas 1 --network shop_inner --env A=1 --env B=2 {IMAGE}",
-          name="web", image=IMAGE, network="shop_inner", env="A=1\nB=2")
+          name="web ", image=IMAGE, network="shop_inner", env="export A = 1 \n# none\n B='2'")
     page.find("h1", "web")
     s.act("Scale", "service scale --detach web=2", replicas="2")
     page.until(lambda: page.each("tbody .badge") == ["Running"] * 2, "two tasks")
     s.act("Update", f"service update --detach --image {IMAGE2} --env-rm A --env-add 'C=it'\\''s' web", image=IMAGE2, env="B=2\nC=it's")
     assert s.spec("web")["TaskTemplate"]["ContainerSpec"]["Env"] == ["B=2", "C=it's"]
-    s.act("Roll back", "service rollback --detach web")
+    page.click("Roll back", "button")
+    page.sees("it's", ".steps del")
+    s.confirm("Roll back", "service rollback --if-version VERSION --detach web")
     assert s.spec("web")["TaskTemplate"]["ContainerSpec"]["Env"] == ["A=1", "B=2"]
     s.act("Restart", "service update --detach --force web")
     assert s.spec("web")["TaskTemplate"]["ForceUpdate"] == 1
@@ -175,7 +178,7 @@ def test_each_action_on_a_service(s: Scene) -> None:
     page.sees(IMAGE2, ".changes ins")
     oldest = s.lab.get(1, "/_mesh/services/web/history")[-1]["Version"]
     page.click("Return to this", ".versions > li:last-child button")
-    s.confirm("Roll back", f"service rollback --detach --to {oldest} web")
+    s.confirm("Roll back", f"service rollback --to {oldest} --if-version VERSION --detach web")
     assert s.spec("web")["Mode"]["Replicated"]["Replicas"] == 1
 
     page.click("Split")
@@ -239,9 +242,10 @@ def test_text_that_looks_like_markup_stays_text(s: Scene) -> None:
     page.sees("odd", ".problems")
     page.go("#/nodes/n2")
     page.click("Labels")
-    page.fill("[name=labels]", f"l={MARKUP}")
+    page.fill("[name=labels]", f"l={MARKUP}\n rack = r1 ")
     page.click("Save")
     page.find(".facts .tag", f"l={MARKUP}")
+    assert s.lab.get(1, "/nodes/n2")["Spec"]["Labels"]["rack"] == "r1"
     page.go("#/configs")
     s.act("Create a config", "config create page -", name="page", contents=MARKUP)
     page.click("page", "td a")
@@ -336,7 +340,9 @@ def test_the_editor_checks_previews_and_deploys(s: Scene) -> None:
     page.click("Deploy a stack")
     text = "services:\n  one:\n    image: mesh-demo:${TAG}\n    deploy:\n      replicsa: 1\n"
     page.edit(text)
-    page.fill("[name=variables]", "TAG=1")
+    page.fill("[name=variables]", "TAG 1")
+    page.sees("as NAME=VALUE", ".verdict")
+    page.fill("[name=variables]", "export TAG = 1")
     page.find(".verdict button", "Line 5")
     assert page.find(".CodeMirror .wrong") and page.each("button", "e.disabled", "Deploy") == [True]
     page.edit(text.replace("replicsa", "replicas"))
@@ -364,7 +370,7 @@ def test_the_editor_checks_previews_and_deploys(s: Scene) -> None:
     page.sees("Not as release 3 says: tiny_one", ".notice")
     page.click("Return to this", ".versions > li:last-child button")
     page.sees(IMAGE2, ".steps del")
-    s.confirm("Roll back", "stack rollback --to 1 --detach tiny")
+    s.confirm("Roll back", "stack rollback --to 1 --if-version VERSION --detach tiny")
     page.sees("back to 1", ".versions")
     assert s.spec("tiny_one")["TaskTemplate"]["ContainerSpec"]["Image"].startswith(IMAGE)
     s.lab.meshctl(1, "stack", "deploy", "-c", "-", "tiny", stdin=f"services: {{one: {{image: '{IMAGE}', entrypoint: /absent}}}}")
@@ -414,6 +420,7 @@ def test_the_other_lists(s: Scene) -> None:
     page.click("Remove unused")
     s.confirm("Remove", "image prune --force")
     page.go("#/events?type=secret&find=spare")
+    page.sees("when this manager's daemon started", ".heading")
     page.until(lambda: page.each("tbody .badge") == ["remove", "create"], "the events")
     page.go("#/doctor")
 
@@ -471,6 +478,202 @@ def test_a_new_service_gets_a_volume_and_a_restart_names_files_outside_it(bare: 
         page.sees("no later task will get the files in /db/data", ".notice")
         page.click("Cancel", "footer button")
     lab.meshctl(1, "service", "rm", "db")
+
+
+def test_a_terminal_belongs_to_the_task_that_is_named(s: Scene) -> None:
+    page = s.page
+    first, second = s.lab.wait_running("shop_back", 2)
+    page.go(f"#/services/shop_back/terminal?task={first['ID']}")
+    page.click("Open")
+    page.until(lambda: page.js("!!document.activeElement.closest('.terminal-frame')"), "the terminal to take the keys")
+    page.each(".terminal-frame", "e.dataset.old = 'yes'")
+    page.choose("Task", second["ID"])
+    page.until(lambda: page.js("!!document.activeElement.closest('.terminal-frame:not([data-old])')"), "another terminal")
+    page.press(*">/tmp/typed", "Enter")
+    wait_for(lambda: s.lab.exec(second, "ls", "/tmp/typed"), what="the second task to get the keys", every=0.2)
+    s.lab.exec(first, "ls", "/tmp/typed", rc=1)
+
+
+def test_a_rollback_changes_only_what_it_has_shown_and_keeps_its_secrets(bare: Scene) -> None:
+    page, lab = bare.page, bare.lab
+
+    def deploy(password: str, *names: str) -> None:
+        services = {name: {"image": IMAGE, "secrets": ["key"], "deploy": {"replicas": 0}} for name in names}
+        lab.meshctl(1, "stack", "deploy", "-q", "--detach=false", "-c", "-", "bank", stdin=json.dumps({"services": services, "secrets": {"key": {"content": password}}}))
+
+    deploy("hunter2", "one")
+    deploy("hunter3", "one")
+    page.go("#/secrets?find=bank_key")
+    page.until(lambda: page.each("td[data-title=Services]") == ["", "bank_one"], "only the second version to be in use")
+    page.click("Remove", "td button")
+    page.sees("Kept releases need it: release 1 of bank.", ".notice")
+    assert page.each("footer button", "e.disabled", "Remove") == [True]
+
+    page.go("#/stacks/bank")
+    page.click("Return to this", ".versions > li:last-child button")
+    page.sees("bank_one", ".steps")
+    deploy("hunter3", "one", "two")
+    page.click("Roll back", "footer button")
+    page.sees("has changed meanwhile", ".notice.error")
+    page.sees("Removeservice bank_two", ".steps")
+    assert "bank_two" in bare.names("service")
+
+    page.go("#/services/bank_one")
+    page.click("Roll back", "button")
+    page.sees("bank_key.2", ".steps del")
+    lab.meshctl(1, "service", "update", "-d", "--env-add", "LATE=1", "bank_one")
+    page.click("Roll back", "footer button")
+    page.sees("has changed meanwhile", ".notice.error")
+    page.sees("Env.LATE", ".steps")
+    assert lab.raw(1, "POST", "/_mesh/services/bank_one/rollback?to=1&version=1")[0] == 500
+    assert bare.spec("bank_one")["TaskTemplate"]["ContainerSpec"]["Env"] == ["LATE=1"]
+
+    page.go("#/deploy/bank")
+    page.sees("(hidden)", ".CodeMirror")
+    assert "hunter" not in page.js("document.body.textContent")
+
+    keyboard, terminal = os.openpty()
+    os.write(keyboard, b"n\n")
+    assert lab.spawn(None, MESHCTL, "secret", "rm", "bank_key", env=lab.node(1).client_env(), stdin=terminal).wait() == 1
+    os.close(keyboard)
+    os.close(terminal)
+    assert "no rollback can return to release 1 of bank" in lab.meshctl(1, "secret", "rm", "bank_key", stdin="").stderr
+    lab.meshctl(1, "stack", "rm", "bank")
+
+
+def test_an_error_and_the_buttons_stay_in_view(s: Scene) -> None:
+    page = s.page
+    page.screen(1280, 800)
+    try:
+        page.go("#/services")
+        page.click("Create a service", "button")
+        for name, value in {"name": "second", "image": IMAGE, "publish": "8080:80"}.items():
+            page.fill(f"[name={name}]", value)
+        page.press("Enter")
+        page.sees("already in use", ".notice.error")
+        is_above_edge = "e.getBoundingClientRect().bottom < Math.min(e.closest('dialog').getBoundingClientRect().bottom, innerHeight)"
+        assert page.each(".notice.error, footer", is_above_edge) == [True, True]
+        page.click("Cancel")
+        page.click("Create a service", "button")
+        page.fill("[name=name]", "shop_back")
+        page.fill("[name=image]", IMAGE)
+        page.press("Enter")
+        page.sees("already exists", ".notice.error")
+        assert "rpc error" not in page.each(".notice.error")[0] + s.lab.meshctl(1, "service", "create", "--name", "shop_back", IMAGE, rc=1).stderr
+    finally:
+        page.screen(1360, 860)
+
+
+@pytest.mark.long
+def test_searches_find_old_lines_names_addresses_and_volumes(s: Scene) -> None:
+    page = s.page
+    task, = s.lab.create("--name", "chatty", "--network", "shop_inner", IMAGE, "sh", "-c", "echo needle; seq 3000; exec sleep 1000")
+    s.lab.meshctl(1, "service", "update", "-d", "--label-add", "mesh.http.host=talk.test", "chatty")
+    page.go("#/services/chatty/logs")
+    page.sees("3000", ".line:last-child")
+    page.fill(".finder input", "needle")
+    page.until(lambda: page.each(".line > :last-child") == ["needle"], "the old line")
+    s.lab.exec(task, "sh", "-c", "echo needle 2 >/proc/1/fd/1")
+    page.until(lambda: page.each(".line > :last-child") == ["needle", "needle 2"], "the new line")
+    page.fill(".finder input", "thread")
+    page.sees("No line matches.", ".console")
+
+    page.go("#/services")
+    address = task["NetworksAttachments"][-1]["Addresses"][0].split("/")[0]
+    for text, title in (s.lab.addr(2), "n2"), ("talk.te", "chatty"), ("shop_rows", "Volumes"), (address, "chatty"):
+        page.click(None, "button.search")
+        page.press(*text)
+        page.sees(text, "[aria-selected=true]")
+        page.press("Enter")
+        page.find("h1", title)
+    s.lab.meshctl(1, "service", "rm", "chatty")
+
+
+@pytest.mark.long
+def test_a_remedy_is_applied(bare: Scene) -> None:
+    page, lab = bare.page, bare.lab
+    lab.create("--name", "deaf", "-p", "8090:80", IMAGE)
+    page.go("#/services/deaf")
+    page.until(lambda: page.each(".finding > div > .remedy button"), "the remedy to unfold", 60)
+    page.click("Apply", ".remedy button")
+    page.click("Apply", "footer button")
+    wait_for(lambda: lab.fields(f"http://{lab.addr(1)}:8090/"), 40, "the port to answer", every=0.5)
+    lab.meshctl(1, "service", "rm", "deaf")
+
+
+@pytest.mark.long
+def test_the_map_has_ports_beside_names_and_shows_refused_clients(s: Scene) -> None:
+    page, lab, door = s.page, s.lab, Door(s.lab)
+    door.create("both", "--network", "shop_inner", "-p", "8091:8000")
+    door.wait("both.test", 1)
+    page.go("#/traffic?find=both")
+
+    def labels(kind: str) -> str:
+        return " ".join(page.each(f".line.{kind}", "e.getAttribute('aria-label')"))
+
+    with door.traffic("both.test", 1, kept=False):
+        page.until(lambda: re.search(r"to both, [\d.]+ req/s", labels("busy")), "the requests alone")
+        page.until(lambda: lab.curl(f"http://{lab.addr(1)}:8091/") and re.search(r"to both, [\d.]+/s, [\d.]+ req/s", labels("busy")), "both rates")
+    lab.meshctl(1, "service", "update", "-d", "--label-add", "mesh.allow.from=none", "both")
+    page.until(lambda: door.get("both.test").status == 403 and "refused/s" in labels("drop"), "the refused clients")
+    lab.meshctl(1, "service", "rm", "both")
+
+
+@pytest.mark.long
+def test_a_call_to_a_task_that_has_gone_is_none_to_the_outside(s: Scene) -> None:
+    page = s.page
+    task, = s.lab.create("--name", "base", "--network", "shop_inner", "--stop-grace-period", "0s", IMAGE)
+    address = task["NetworksAttachments"][0]["Addresses"][0].split("/")[0]
+    s.lab.create("--name", "caller", "--network", "shop_inner", "--stop-grace-period", "0s", IMAGE,
+                 "sh", "-c", f"while sleep 0.5; do for to in base {address}; do timeout 2 wget -qO/dev/null http://$to:8000/; done; done")
+    page.go("#/traffic")
+    page.sees("caller to base", ".line")
+    s.lab.meshctl(1, "service", "update", "-d", "--force", "base")
+
+    def is_counted() -> bool:
+        return any(call["Peer"] == address for node in s.lab.get(1, "/_mesh/stats")["Nodes"] for one in node["Stats"].get("Outcomes", []) for call in one.get("Calls", []))
+
+    wait_for(is_counted, 90, "a failed call to the address that nobody has", every=1)
+    page.reload()
+    page.until(lambda: any("caller to base, " in line and "/s" in line for line in page.each(".line")), "the rates")
+    assert not any("caller to Outside" in line for line in page.each(".line"))
+    s.lab.meshctl(1, "service", "rm", "base", "caller")
+
+
+@pytest.mark.long
+def test_a_private_image_and_a_tag_that_has_moved(bare: Scene, tmp_path: Path) -> None:
+    page, lab = bare.page, bare.lab
+    name = lab.registry(1, tmp_path, "team/app:1", password="pw")
+    Path(lab.config, "config.json").write_text(json.dumps({"auths": {"127.0.0.1:5000": {"auth": base64.b64encode(b"user:pw").decode()}}}))
+
+    def runs(version: int) -> None:
+        wait_for(lambda: f"VERSION={version}" in lab.exec(lab.running("own_app")[0], "env").stdout, 40, f"version {version}", every=0.5)
+
+    def image() -> str:
+        return str(bare.spec("own_app")["TaskTemplate"]["ContainerSpec"]["Image"])
+
+    page.go("#/deploy")
+    page.edit(json.dumps({"services": {"app": {"image": name, "stop_grace_period": "0s", "deploy": {"placement": {"constraints": ["node.hostname==n1"]}}}}}))
+    page.fill("[name=name]", "own")
+    page.sees("own_app", ".steps")
+    page.click("Deploy", "button")
+    page.click(None, "[name=login]")
+    bare.confirm("Deploy", "stack deploy --with-registry-auth -c - --detach own")
+    lab.wait_running("own_app", 1)
+    runs(1)
+    pinned = image()
+
+    lab.node_exec(1, "skopeo", "copy", "-q", "--dest-tls-verify=false", "--dest-creds", "user:pw", f"docker-archive:{IMAGES}:{IMAGE2}", f"docker://{name}")
+    page.go("#/services/own_app")
+    bare.act("Restart", "service update --detach --force own_app")
+    assert "@sha256:" in pinned and image() == pinned
+    page.click("Restart", "button")
+    page.click(None, "[name=newest]")
+    page.click(None, "[name=login]")
+    bare.confirm("Restart", f"service update --with-registry-auth --detach --force --image {name} own_app")
+    assert image() != pinned
+    runs(2)
+    lab.meshctl(1, "stack", "rm", "own")
 
 
 VIEWS = ["", "nodes/n1", "traffic", "door", "services", "services/shop_front", "services/shop_front/logs", "services/shop_front/terminal", "services/shop_front/history",
@@ -639,6 +842,9 @@ def test_the_overview_has_the_findings_of_the_cluster_and_their_age(s: Scene) ->
 
 def test_a_lost_leader_is_a_notice_and_a_lost_node_can_be_removed(s: Scene) -> None:
     page = s.page
+    s.lab.create("--name", "left", "--constraint", "node.hostname==n3", "--mount", "source=left,target=/left", IMAGE)
+    page.go("#/volumes?find=left")
+    page.find("td .badge", "in use")
     page.go("#/")
     page.find(".chip")
     s.lab.meshctl(1, "swarm", "update", "--dispatcher-heartbeat", "1s")
@@ -651,5 +857,13 @@ def test_a_lost_leader_is_a_notice_and_a_lost_node_can_be_removed(s: Scene) -> N
     page.go("#/nodes/n3")
     s.act("Demote", "node demote n3")
     page.find(".heading .badge", "Down")
+    page.find("td .badge", "Node down")
+    page.go("#/volumes?find=left")
+    page.until(lambda: page.each("td .badge") == ["node down"], "the volume to be marked")
+    page.go("#/")
+    page.sees("left.1", "[aria-label=n3] .chip.error")
+    page.sees("on a node that is down", ".tile")
+    page.until(lambda: f"{sum(one['ServiceStatus']['RunningTasks'] for one in s.lab.get(1, '/services?status=true'))}running" in page.each(".tile .figure"), "the count")
+    page.go("#/nodes/n3")
     s.act("Remove", "node rm n3")
     page.until(lambda: page.each(".node h2") == ["n1", "n2"], "n3 to go")

@@ -6,7 +6,7 @@ import { followCluster, isLoaded, trouble } from './core/cluster.js';
 import { h, redraw, show } from './core/dom.js';
 import { messageOf } from './core/format.js';
 import { address, here } from './core/router.js';
-import { frame, signedOut } from './frame/frame.js';
+import { frame, signedOut, waitingToEnter } from './frame/frame.js';
 import { listenForKeys } from './frame/keyboard.js';
 import { loading, notice } from './parts/widgets.js';
 
@@ -18,6 +18,7 @@ let views;
 let viewsLoading;
 /** @type {{key: string, stop: AbortController, render: ReturnType<View>} | undefined} */
 let current;
+let entered = false;
 const following = new AbortController();
 
 function loadViews() {
@@ -55,6 +56,7 @@ function viewOrFault() {
 }
 
 function page() {
+	if (!entered) return session.outage && waitingToEnter(session.outage);
 	if (!session.refusal) return frame(viewOrFault());
 	current?.stop.abort();
 	following.abort();
@@ -63,11 +65,14 @@ function page() {
 
 async function start() {
 	const code = /^#enter=(.*)/.exec(location.hash)?.[1];
-	if (code !== undefined) history.replaceState(null, '', address([]));
-	await enter(code);
-	if (!session.refusal) followCluster(following.signal);
 	show(/** @type {Element} */ (document.getElementById('page')), page);
 	addEventListener('hashchange', () => location.hash.startsWith('#enter=') ? location.reload() : redraw());
+	await enter(code);
+	entered = true;
+	// Until now a reload has needed the code.
+	if (code !== undefined) history.replaceState(null, '', address([]));
+	if (!session.refusal) followCluster(following.signal);
+	redraw();
 	listenForKeys();
 }
 

@@ -10,18 +10,6 @@
 #include "cli/stack/release/passwords.h"
 #include "cli/stack/release/same.h"
 
-/* A copy in which networks have their names. */
-static json_t *for_people(const json_t *spec, const json_t *networks)
-{
-	json_t *copy = json_deep_copy(spec);
-
-	EACH(attachment, jo(copy, "TaskTemplate.Networks"))
-		EACH(n, networks)
-			if (streq(js(n, "Id"), js(attachment, "Target")))
-				json_object_set(attachment, "Target", jo(n, "Name"));
-	return copy;
-}
-
 static const char *mode_of(const json_t *spec)
 {
 	return json_object_iter_key(json_object_iter(jo(spec, "Mode"))) ?: "Replicated";
@@ -66,8 +54,8 @@ static int describe_update(const struct steps *s, json_t *entry, const json_t *s
 	int rc = count_tasks(s->c, old, spec, &tasks, err);
 	if (rc)
 		return rc;
-	JSON_CLEAN from = for_people(stored, networks);
-	JSON_CLEAN to = for_people(spec, networks);
+	JSON_CLEAN from = change_with_network_names(stored, networks);
+	JSON_CLEAN to = change_with_network_names(spec, networks);
 	stack_fill_counts(to);
 	json_t *changes = spec_changes(from, to);
 	enum spec_restart which = spec_changes_restart(from, to);

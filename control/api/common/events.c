@@ -58,6 +58,7 @@ struct events {
 	struct event **ring;
 	uint64_t first, next;
 	size_t bytes;
+	int64_t started_ns;
 	int64_t forgotten_ns; /* time of the newest event that was dropped */
 	struct listener *listeners;
 };
@@ -75,6 +76,7 @@ struct events *events_new(struct api *a)
 {
 	struct events *e = XNEW(struct events);
 	e->api = a;
+	e->started_ns = clock_wall_ns();
 	e->ring = xcalloc(HISTORY_MAX, sizeof(struct event *));
 	return e;
 }
@@ -255,6 +257,17 @@ static void say_forgotten(struct listener *l)
 	smap_clear(&ev.attrs);
 }
 
+/* Tells a listener when the history has begun. */
+static void say_started(struct listener *l)
+{
+	struct event ev = { .time_ns = l->events->started_ns,
+		            .scope = (char[]){ "local" },
+		            .type = (char[]){ "daemon" },
+		            .action = (char[]){ "start" },
+		            .id = (char[]){ "events" } };
+	(void)give(l, &ev);
+}
+
 static void on_more(uv_idle_t *h);
 
 /* Sends a listener the events after its position, until the stream is full or the loop turn has run long enough. */
@@ -417,6 +430,8 @@ void api_events(struct req *r)
 	api_handle_opened(a);
 	l->stream = req_stream(r, 200, "application/json", &ops, l);
 	l->at = since || until ? e->first : e->next;
+	if (req_flag(r, "start") && since <= e->started_ns)
+		say_started(l);
 	if (l->at == e->first && e->first && since <= e->forgotten_ns)
 		say_forgotten(l);
 	l->last = until && until <= now;

@@ -3,6 +3,15 @@
 #include "control/api/mesh/handlers.h"
 #include "control/model/objects/task.h"
 
+static void write_addresses(struct jw *w, const struct md_task *t)
+{
+	jw_kopen(w, "Addresses", '[');
+	for (size_t i = 0; i < t->attachments.n; i++)
+		for (size_t k = 0; k < t->attachments.v[i].addresses.n; k++)
+			jw_str(w, t->attachments.v[i].addresses.v[k]);
+	jw_close(w, ']');
+}
+
 void api_mesh_task_list(struct req *r)
 {
 	struct jw w = jw_begin('[');
@@ -17,6 +26,7 @@ void api_mesh_task_list(struct req *r)
 		jw_kstr(&w, "State", md_task_state_names.names[t->status.state]);
 		jw_kstr(&w, "DesiredState", md_task_state_names.names[t->desired_state]);
 		jw_kstr(&w, "ContainerID", t->status.container ? t->status.container->container_id : NULL);
+		write_addresses(&w, t);
 		jw_close(&w, '}');
 	}
 	req_reply_close(r, 200, &w);

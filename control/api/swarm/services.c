@@ -223,6 +223,8 @@ static int build_rollback_to(struct req *r, struct store_tx *tx, struct mesh_err
 		rc = mesh_fail(err, MESH_E_INVALID, "to: a version of the service's history is needed");
 	if (!rc)
 		rc = api_find(r, STORE_SERVICE, &old, err);
+	if (!rc && req_query(r, "version"))
+		rc = api_check_version(r, old, err);
 	if (rc)
 		return rc;
 	rc = admission_rollback_service_to(&a, old, (uint64_t)number, err);

@@ -341,7 +341,7 @@ static bool spec_names(const struct md_service_spec *spec, enum store_kind k, co
 	return false;
 }
 
-static bool plan_names(const struct md_release_plan *plan, enum store_kind k, const char *name)
+bool plan_names(const struct md_release_plan *plan, enum store_kind k, const char *name)
 {
 	if (!plan)
 		return false;

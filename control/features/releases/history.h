@@ -51,5 +51,7 @@ void releases_trim(struct store_tx *tx, const char *stack, size_t coming, uint64
 void releases_forget(struct store_tx *tx, const char *stack);
 /* Forgets the stacks of which no object is left, as after "docker stack rm". */
 void releases_sweep(struct store_tx *tx);
+/* Returns true if a service of the plan names this secret or config. plan may be NULL. */
+bool plan_names(const struct md_release_plan *plan, enum store_kind k, const char *name);
 /* Returns true if a service, a release that tx keeps, or the plan `next` names this secret or config. */
 bool releases_need(const struct store_tx *tx, const struct md_release_plan *next, enum store_kind k, const char *name);

@@ -17,6 +17,7 @@ from forwarded import Forwarder, listener, send_and_end
 from machines import Network, Place
 from meshlab import BUILD, IMAGE, MESHCTL, Lab, wait_for
 from rawapi import written
+from sshd import serve_ssh
 
 
 @pytest.fixture(scope="module")
@@ -272,27 +273,7 @@ def test_strangers_keep_nobody_out(far):
 
 @pytest.fixture(scope="module")
 def ssh(far):
-    """sshd on n1, for root with a key; the environment of a client that knows it."""
-    d = far.config + "/ssh"
-    os.makedirs(d + "/there")
-    os.makedirs("/run/sshd", exist_ok=True)
-    for key in "host", "mine":
-        far.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", f"{d}/{key}"])
-    for name, text in {
-        "sshd": f"ListenAddress {far.addr(1)}\nHostKey {d}/host\nAuthorizedKeysFile {d}/mine.pub\nStrictModes no\nUsePAM no\n"
-                f"PermitRootLogin yes\nPidFile none\nSetEnv PATH={d}/there:/usr/bin:/bin MESH_HOST=unix://{far.sock(1)} "
-                "SHLVL=1\n",  # else bash reads root's .bashrc, whatever that does
-        "config": f"Host *\n IdentityFile {d}/mine\n UserKnownHostsFile /dev/null\n StrictHostKeyChecking no\n LogLevel ERROR\n",
-        "ssh": f'#!/bin/sh\nexec /usr/bin/ssh -F {d}/config "$@"\n',
-    }.items():
-        with open(f"{d}/{name}", "w") as f:
-            f.write(text)
-    os.chmod(d + "/ssh", 0o755)
-    os.symlink(MESHCTL, d + "/there/meshctl")
-    os.symlink("meshctl", d + "/there/docker")  # as on a machine without docker's client
-    p = far.spawn(1, "/usr/sbin/sshd", "-D", "-e", "-f", f"{d}/sshd", stderr=-1)
-    assert "listening" in p.stderr.readline()
-    return dict(far.env, PATH=f"{d}:{os.environ['PATH']}", DOCKER_HOST=f"ssh://root@{far.addr(1)}")
+    return serve_ssh(far)
 
 
 def test_by_ssh(far, run, ssh):

@@ -3,6 +3,7 @@
 import { cluster, nodeName, nodeRef, nodeState } from '../core/cluster.js';
 import { h } from '../core/dom.js';
 import { bytes, count, memory, number } from '../core/format.js';
+import { pairFlags } from '../core/pairs.js';
 import { go } from '../core/router.js';
 import { watch } from '../core/watch.js';
 import { charts } from '../parts/chart.js';
@@ -10,7 +11,6 @@ import { actionButton, removal } from '../parts/dialog.js';
 import { finding } from '../parts/findings.js';
 import { taskList } from '../parts/tasks.js';
 import { badge, card, command, empty, facts, field, heading, link, loaded, mono, row, tag, time } from '../parts/widgets.js';
-import { pairFlags } from '../services/actions.js';
 import { roleTag } from './overview.js';
 
 /**

@@ -35,7 +35,7 @@ function meters(node) {
  */
 const chips = (tasks, wanted) => h('div.chips', null, tasks.map(task => ({ task, name: taskName(task) })).sort((a, b) => compare(a.name, b.name))
 	.map(({ task, name }) => {
-		const [tone, state] = taskState(task.State, task.DesiredState);
+		const [tone, state] = taskState(task.State, task.DesiredState, task.NodeID);
 		return h('a.chip', {
 			key: task.ID, class: `${tone}${wanted(name) ? '' : ' faded'}`, style: { '--hue': hueOf(task.ServiceID) }, tabindex: -1, title: `${name}: ${state}`,
 			href: address(['services', cluster.services.get(task.ServiceID)?.Spec.Name ?? task.ServiceID]),
@@ -52,11 +52,20 @@ function nodeCard(node, tasks) {
 		tasks);
 }
 
+function taskTile() {
+	const tones = cluster.tasks.map(t => taskState(t.State, t.DesiredState, t.NodeID)[0]);
+	const [running, starting, stopping, lost] = ['ok', 'warning', 'idle', 'error'].map(tone => tones.filter(t => t === tone).length);
+	return tile('Tasks', [running, h('small', null, 'running')], [
+		lost > 0 && h('span.error-text', null, `${lost} on a node that is down`),
+		starting > 0 && h('span', null, `${starting} starting or waiting`),
+		stopping > 0 && h('span', null, `${stopping} stopping`),
+	]);
+}
+
 function totals() {
 	const nodes = [...cluster.nodes.values()], services = [...cluster.services.values()], used = [...cluster.nodeUsage.values()];
 	const sum = (/** @type {'CPU' | 'CPUs' | 'Memory' | 'MemoryTotal'} */ name) => used.reduce((total, n) => total + n[name], 0);
 	const managers = nodes.filter(n => n.ManagerStatus), reachable = managers.filter(n => n.ManagerStatus?.Reachability === 'reachable');
-	const running = cluster.tasks.filter(t => t.State === 'running').length, changing = cluster.tasks.length - running;
 	const unwell = services.filter(s => ['error', 'warning'].includes(serviceState(s)[0])).length;
 	/** @param {string} label @param {number} part @param {number} whole @param {string} text */
 	const load = (label, part, whole, text) => tile(label, whole ? [percent(part / whole), h('small', null, text)] : '–', bar(label, part / (whole || 1)));
@@ -64,7 +73,7 @@ function totals() {
 		tile('Nodes', [nodes.filter(n => n.Status.State === 'ready').length, h('small', null, `of ${nodes.length} ready`)],
 			reachable.length < managers.length ? h('span.error-text', null, `${reachable.length} of ${managers.length} managers answer`) : count(managers.length, 'manager')),
 		tile('Services', services.length, unwell ? h('span.error-text', null, `${unwell} not ready`) : services.length > 0 && 'all well'),
-		tile('Tasks', [running, h('small', null, 'running')], changing > 0 && `${changing} starting or waiting`),
+		taskTile(),
 		load('CPU', sum('CPU'), sum('CPUs'), `of ${count(sum('CPUs'), 'CPU')}`),
 		load('Memory', sum('Memory'), sum('MemoryTotal'), `of ${memory(sum('MemoryTotal'))}`));
 }
@@ -96,7 +105,7 @@ export function clusterView(_, signal) {
 	 * @param {string} node @param {Task[]} tasks @param {(name: string) => boolean} wanted
 	 */
 	function keptChips(node, tasks, wanted) {
-		const look = tasks.map(t => [t.ID, t.State, t.DesiredState, taskName(t), hueOf(t.ServiceID), wanted(taskName(t))].join()).join(), old = kept.get(node);
+		const look = tasks.map(t => [t.ID, taskState(t.State, t.DesiredState, t.NodeID), taskName(t), hueOf(t.ServiceID), wanted(taskName(t))].join()).join(), old = kept.get(node);
 		const now = old?.look === look ? old : { look, shape: chips(tasks, wanted) };
 		kept.set(node, now);
 		return now.shape;

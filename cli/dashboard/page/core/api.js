@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Requests to the meshctl that serves the page: the session, the daemon's API, its streams, and commands.
 import { redraw } from './dom.js';
+import { messageOf, plainError } from './format.js';
 
 const TOKEN = 'mesh-token';
-const PATIENCE_MS = 40000;
+const PATIENCE_MS = 40000, ENTRY_RETRY_MS = 2000, ENTRY_LATE_MS = 10000;
 
-/** @type {{now?: import('./types.js').Session, refusal?: {message: string, NewLink?: string}}} */
+/** @type {{now?: import('./types.js').Session, refusal?: {message: string, NewLink?: string}, outage?: string}} outage: why it cannot begin yet */
 export const session = {};
 
 export class ApiError extends Error {
 	/** @param {number} status 0: no answer came @param {string} message @param {string} [outage] see relay.c */
 	constructor(status, message, outage) {
-		super(message);
+		super(plainError(message));
 		this.status = status;
 		this.outage = outage;
 	}
@@ -55,24 +56,48 @@ export const post = (path, body) => request('POST', `/api${path}`, body);
  * Runs meshctl with these arguments.
  * @param {string[]} args @param {string} [input] @param {Record<string, string>} [env] @returns {Promise<import('./types.js').Ran>}
  */
-export const run = (args, input, env) => request('POST', '/run', { Args: args, Input: input, Env: env });
+export async function run(args, input, env) {
+	const ran = await request('POST', '/run', { Args: args, Input: input, Env: env });
+	return { ...ran, Errors: plainError(ran.Errors) };
+}
 
 /**
- * Begins a session with the code of a link, or goes on with the stored one.
- * @param {string} [code]
+ * Returns the first error, unless there is a session in the end.
+ * @param {string} [code] @returns {Promise<unknown>}
  */
-export async function enter(code) {
-	let refusal;
+async function tryToEnter(code) {
+	let failure, refusal;
 	try {
 		if (code) localStorage.setItem(TOKEN, (await request('POST', '/session', { Code: code })).Token);
 	} catch (error) {
-		refusal = session.refusal;
+		[failure, refusal] = [error, session.refusal];
 	}
 	try {
 		session.now = await request('GET', '/session');
 		session.refusal = undefined;
+		return undefined;
 	} catch (error) {
-		session.refusal = refusal ?? session.refusal ?? { message: /** @type {Error} */ (error).message };
+		session.refusal = refusal ?? session.refusal;
+		return failure ?? error;
+	}
+}
+
+/**
+ * Begins a session with the code of a link, or goes on with the stored one. Only a refusal ends the attempts, since an outage leaves a link unused.
+ * @param {string} [code]
+ */
+export async function enter(code) {
+	for (;;) {
+		const lateness = setTimeout(() => {
+			session.outage = session.outage ?? 'No answer has come yet.';
+			redraw();
+		}, ENTRY_LATE_MS);
+		const failure = await tryToEnter(code);
+		clearTimeout(lateness);
+		if (!failure || failure instanceof ApiError && failure.status === 401) return;
+		Object.assign(session, { refusal: undefined, outage: messageOf(failure) });
+		redraw();
+		await new Promise(resolve => setTimeout(resolve, ENTRY_RETRY_MS));
 	}
 }
 
@@ -102,8 +127,9 @@ export function stream(path, signal, on) {
 		redraw();
 	};
 	socket.onclose = ({ code }) => {
+		const lost = code === 1000 ? undefined : 'The connection was lost.';
 		signal.removeEventListener('abort', stop);
-		if (!signal.aborted) on.close(head?.message ?? (code === 1000 ? undefined : 'The connection was lost.'));
+		if (!signal.aborted) on.close(head?.message ? plainError(head.message) : lost);
 		redraw();
 	};
 	signal.addEventListener('abort', stop);

@@ -68,8 +68,8 @@ export function followCluster(signal) {
 }
 
 export const isLoaded = () => essential.length > 0 && essential.every(answer => answer.value);
-/** The request whose failure says that what is shown is old. */
-export const trouble = () => pulse?.error ? pulse : essential.find(answer => answer.error);
+/** The request whose failure or delay says that what is shown is old. */
+export const trouble = () => pulse?.error || pulse?.late ? pulse : essential.find(answer => answer.error);
 
 /** @param {ClusterNode | undefined} node */
 export const nodeName = node => node?.Description.Hostname || node?.ID.slice(0, 12) || '';
@@ -89,6 +89,11 @@ export const stackOf = service => service.Spec.Labels?.[STACK_LABEL];
  * @param {Service} owner @param {string} name
  */
 export const serviceMeant = (owner, name) => (stackOf(owner) ? serviceNamed(`${stackOf(owner)}_${name}`) : undefined) ?? serviceNamed(name);
+/**
+ * The names that it has at the front door.
+ * @param {Service} service
+ */
+export const hostsOf = service => (service.Spec.Labels?.['mesh.http.host'] ?? '').split(',').map(host => host.trim()).filter(Boolean);
 /** @param {Service} service */
 export const isJob = ({ Spec: { Mode } }) => Boolean(Mode.ReplicatedJob || Mode.GlobalJob);
 /** @param {Service} service */
@@ -136,11 +141,18 @@ export function serviceState(service) {
 	return RunningTasks < DesiredTasks ? ['warning', 'Starting'] : ['ok', 'Running'];
 }
 
-/** @param {string} state @param {string} desired @returns {[Tone, string]} */
-export function taskState(state, desired) {
+/**
+ * The state of a task there is only the last that the node has reported.
+ * @param {string | undefined} id
+ */
+export const isNodeDown = id => cluster.nodes.get(id ?? '')?.Status.State === 'down';
+
+/** @param {string} state @param {string} desired @param {string | undefined} node its id @returns {[Tone, string]} */
+export function taskState(state, desired, node) {
 	const title = state === 'ready' ? 'About to start' : state.charAt(0).toUpperCase() + state.slice(1);
 	if (['failed', 'rejected', 'orphaned'].includes(state)) return ['error', title];
 	if (['complete', 'shutdown', 'remove'].includes(state)) return ['idle', title];
+	if (isNodeDown(node)) return ['error', 'Node down'];
 	if (desired === 'shutdown' || desired === 'remove') return ['idle', 'Stopping'];
 	return [state === 'running' ? 'ok' : 'warning', title];
 }

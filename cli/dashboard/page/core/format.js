@@ -50,5 +50,20 @@ export function ago(time) {
 export const commandLine = words =>
 	['meshctl', ...words].map(w => /^[\w@%+=:,./-]+$/.test(w) ? w : `'${w.replace(/'/g, '\'\\\'\'')}'`).join(' ');
 
+/**
+ * The words of a command line, without its comment. It knows the quotes that commandLine() and the daemon write.
+ * @param {string} line
+ */
+export function wordsOf(line) {
+	const words = line.match(/(?:'[^']*'|\\.|[^\s'\\])+/g) ?? [], comment = words.findIndex(word => word.startsWith('#'));
+	return words.slice(0, comment < 0 ? undefined : comment).map(word => word.replace(/'([^']*)'|\\(.)/g, '$1$2'));
+}
+
+/**
+ * The Engine API has a code of gRPC in some of its errors, which tells a user nothing.
+ * @param {string} text
+ */
+export const plainError = text => text.replace(/rpc error: code = \w+ desc = /g, '');
+
 /** @param {unknown} error */
 export const messageOf = error => error instanceof Error ? error.message : String(error);

@@ -26,7 +26,7 @@
  *   Endpoint?: {Ports?: Port[], VirtualIPs?: {NetworkID: string, Addr: string}[]}, UpdateStatus?: {State?: string, Message?: string},
  *   ServiceStatus?: {RunningTasks: number, DesiredTasks: number, CompletedTasks?: number}, JobStatus?: {NextExecution?: string},
  *   Autoscale?: {Min: number, Max: number, Replicas: number, Target: number, Why: string, Withheld?: string}}} Service
- * @typedef {{ID: string, ServiceID: string, NodeID: string, Slot: number, State: string, DesiredState: string, ContainerID: string}} Task
+ * @typedef {{ID: string, ServiceID: string, NodeID: string, Slot: number, State: string, DesiredState: string, ContainerID: string, Addresses?: string[]}} Task
  * @typedef {{ID: string, ServiceID: string, NodeID?: string, Slot?: number, CreatedAt: string, DesiredState: string,
  *   Spec: {ContainerSpec?: ContainerSpec}, Status: {State: string, Timestamp: string, Err?: string,
  *     Readiness?: {Ready: boolean, Output?: string}}}} FullTask

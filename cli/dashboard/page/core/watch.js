@@ -7,18 +7,27 @@ import { messageOf } from './format.js';
 /** @typedef {import('./types.js').ClusterEvent} ClusterEvent */
 /**
  * @template T
- * @typedef {{value?: T, error?: string, status?: number, outage?: string, busy: boolean, refresh: () => void}} Answer status, outage: of the error
+ * @typedef {{value?: T, error?: string, status?: number, outage?: string, busy: boolean, late?: boolean, refresh: () => void}} Answer
+ *   status, outage: of the error; late: the request that runs has taken too long
  */
 
-const RETRY_MS = 3000;
+const RETRY_MS = 3000, LATE_MS = 10000;
 /** @type {Set<(event?: ClusterEvent) => void>} Without an event: anything may have changed. */
 const watchers = new Set();
 
 export const refreshAll = () => watchers.forEach(watcher => watcher());
 
+/** Without the stream of events, answers are fetched again only at their intervals. */
+export const events = { open: false };
+
 /** @param {AbortSignal} signal */
 export function followEvents(signal) {
-	followLines(() => '/events?tasks=1', signal, { open: refreshAll, close: refreshAll, line: event => watchers.forEach(watcher => watcher(event)) });
+	/** @param {boolean} open */
+	const changed = open => {
+		events.open = open;
+		refreshAll();
+	};
+	followLines(() => '/events?tasks=1', signal, { open: () => changed(true), close: () => changed(false), line: event => watchers.forEach(watcher => watcher(event)) });
 	document.addEventListener('visibilitychange', () => document.hidden || refreshAll(), { signal });
 }
 
@@ -34,6 +43,10 @@ export function watch(path, signal, { on, every, got } = {}) {
 	let stale = false, running = false, timer = 0;
 
 	async function fetchOnce() {
+		const lateness = setTimeout(() => {
+			answer.late = true;
+			redraw();
+		}, LATE_MS);
 		answer.busy = true;
 		try {
 			Object.assign(answer, { value: await get(path, signal), error: undefined, status: undefined, outage: undefined });
@@ -42,7 +55,8 @@ export function watch(path, signal, { on, every, got } = {}) {
 			const refusal = error instanceof ApiError ? error : undefined;
 			Object.assign(answer, { error: messageOf(error), status: refusal?.status ?? 0, outage: refusal?.outage });
 		}
-		answer.busy = false;
+		clearTimeout(lateness);
+		Object.assign(answer, { busy: false, late: false });
 		redraw();
 	}
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The front door: the requests of all names, the names, and the addresses of the cluster.
+import { hostsOf } from '../core/cluster.js';
 import { h } from '../core/dom.js';
 import { number, percent } from '../core/format.js';
 import { address } from '../core/router.js';
 import { watch } from '../core/watch.js';
 import { actionButton } from '../parts/dialog.js';
 import { card, command, empty, finder, heading, loaded, matcher, mono, notice, quiet, tile } from '../parts/widgets.js';
-import { hostsOf } from '../services/list.js';
 import { addressTable, createAddress } from './addresses.js';
 import { addUp, followRequests } from './requests.js';
 import { duration, entriesOf, limitText, routeTable } from './routes.js';

@@ -4,6 +4,7 @@ import { session, signOut } from '../core/api.js';
 import { cluster, isLoaded, stacks, trouble } from '../core/cluster.js';
 import { h } from '../core/dom.js';
 import { address, here } from '../core/router.js';
+import { events } from '../core/watch.js';
 import { icon } from '../parts/icons.js';
 import { toasts } from '../parts/toast.js';
 import { command, empty, notice, tag } from '../parts/widgets.js';
@@ -35,9 +36,14 @@ function counter(path) {
 	return n > 0 && h('span.counter', null, n);
 }
 
+function connection() {
+	if (trouble()) return ['error', 'Not connected'];
+	return isLoaded() && events.open ? ['ok', 'Live'] : ['idle', 'Connecting'];
+}
+
 function navigation() {
 	const [first = ''] = here().path, { User, ReadOnly, Host, Version } = session.now ?? {};
-	const [tone, state] = trouble() ? ['error', 'Not connected'] : isLoaded() ? ['ok', 'Live'] : ['idle', 'Connecting'];
+	const [tone, state] = connection();
 	return h('aside', { class: menuOpen && 'open' },
 		h('div.top', null, brand(),
 			h('button.plain.menu', { 'aria-label': 'Menu', 'aria-expanded': String(menuOpen), onclick: () => { menuOpen = !menuOpen; } }, icon(menuOpen ? 'close' : 'menu'))),
@@ -66,10 +72,11 @@ function troubleTitle(status, outage) {
 }
 
 function troubleNotice() {
-	const { error, status, outage } = trouble() ?? {};
-	if (!error) return undefined;
+	const answer = trouble();
+	if (!answer) return undefined;
+	const { error, status, outage } = answer;
 	const title = troubleTitle(status, outage);
-	return h('div.trouble', null, notice('warning', h('b', null, title), h('p', null, error),
+	return h('div.trouble', null, notice('warning', h('b', null, title), error && h('p', null, error),
 		h('p.quiet', null, isLoaded() ? 'This is the last known state. The page tries again by itself.' : 'The page tries again by itself.')));
 }
 
@@ -80,6 +87,10 @@ export const frame = view => [
 	h('main', { tabindex: -1 }, troubleNotice(), view),
 	toasts(),
 ];
+
+/** @param {string} outage */
+export const waitingToEnter = outage => h('main.alone', null, brand(),
+	empty('cluster', 'The cluster does not answer', outage, h('p.quiet', null, 'The page tries again by itself.')));
 
 /** @param {{message: string, NewLink?: string}} refusal */
 export const signedOut = ({ message, NewLink }) => h('main.alone', null, brand(),

@@ -1,27 +1,28 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Shortcuts, and the search that goes to any view.
-import { cluster, nodeName, nodeRef, stacks } from '../core/cluster.js';
-import { h, valueOf } from '../core/dom.js';
+import { h, redraw, valueOf } from '../core/dom.js';
+import { messageOf } from '../core/format.js';
 import { address, go } from '../core/router.js';
 import { openDialog } from '../parts/dialog.js';
 import { icon } from '../parts/icons.js';
 import { quiet } from '../parts/widgets.js';
+import { askedPlaces, knownPlaces } from './places.js';
 import { SECTIONS } from './sections.js';
 
-/** @typedef {{title: string, kind: string, path: string[], picture: import('../parts/icons.js').IconName}} Place */
-
-/** @returns {Place[]} */
-const places = () => /** @type {Place[]} */ ([
-	...SECTIONS.map(({ title, path, picture }) => ({ title, kind: '', path: [path], picture })),
-	...[...cluster.services.values()].map(s => ({ title: s.Spec.Name, kind: 'service', path: ['services', s.Spec.Name], picture: 'service' })),
-	...[...stacks().keys()].map(title => ({ title, kind: 'stack', path: ['stacks', title], picture: 'stack' })),
-	...[...cluster.nodes.values()].map(n => ({ title: nodeName(n), kind: 'node', path: ['nodes', nodeRef(n)], picture: 'cluster' })),
-]);
+/** @typedef {import('./places.js').Place} Place */
 
 export function openSearch() {
-	let text = '', chosen = 0;
-	const all = places(), at = (/** @type {Place} */ place) => place.title.toLowerCase().indexOf(text.toLowerCase());
+	let text = '', chosen = 0, failure = '';
+	const all = knownPlaces(), asked = new Set(askedPlaces());
+	const at = (/** @type {Place} */ place) => place.title.toLowerCase().indexOf(text.toLowerCase());
 	const found = () => all.filter(p => at(p) >= 0).sort((a, b) => text ? at(a) - at(b) || a.title.length - b.title.length : 0).slice(0, 11);
+	for (const question of asked) {
+		question.then(more => all.push(...more), error => { failure = messageOf(error); }).finally(() => {
+			asked.delete(question);
+			redraw();
+		});
+	}
+	const nothing = () => failure ? `Volumes and addresses may be missing: ${failure}` : 'Nothing has this name.';
 	openDialog('Search', close => {
 		/** @param {KeyboardEvent} event */
 		const onkeydown = event => {
@@ -31,17 +32,17 @@ export function openSearch() {
 			chosen = (chosen + step) % list.length;
 			if (event.key !== 'Enter') return;
 			close();
-			go(list[chosen].path);
+			go(list[chosen].path, list[chosen].query);
 		};
 		return [
 			h('label.finder', null, icon('search'), h('input', {
-				placeholder: 'Go to a service, stack, node or page', 'aria-label': 'Search', role: 'combobox', 'aria-expanded': 'true', 'aria-controls': 'places',
-				'aria-activedescendant': `place-${chosen}`, onkeydown, oninput: (/** @type {Event} */ event) => { [text, chosen] = [valueOf(event), 0]; },
+				placeholder: 'Go to a service, stack, node, host name, address, volume or page', 'aria-label': 'Search', role: 'combobox', 'aria-expanded': 'true', 'aria-controls': 'places',
+				'aria-activedescendant': `place-${chosen}`, onkeydown, oninput: (/** @type {Event} */ event) => { [text, chosen] = [valueOf(event).trim(), 0]; },
 			})),
-			h('div', { id: 'places', role: 'listbox' }, found().map(({ title, kind, path, picture }, i) =>
-				h('a', { id: `place-${i}`, role: 'option', tabindex: -1, href: address(path), 'aria-selected': String(i === chosen), onclick: close },
+			h('div', { id: 'places', role: 'listbox' }, found().map(({ title, kind, path, query, picture }, i) =>
+				h('a', { id: `place-${i}`, role: 'option', tabindex: -1, href: address(path, query), 'aria-selected': String(i === chosen), onclick: close },
 					icon(picture), h('span', null, title), quiet(kind)))),
-			!found().length && h('p.quiet', null, 'Nothing has this name.'),
+			!found().length && h('p.quiet', null, asked.size ? 'Searching…' : nothing()),
 		];
 	}, 'search');
 }

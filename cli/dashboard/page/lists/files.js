@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Secrets and configs: files that tasks get from the cluster. The API never gives a secret's contents.
+import { get } from '../core/api.js';
 import { cluster, stackOf } from '../core/cluster.js';
-import { h } from '../core/dom.js';
-import { compare } from '../core/format.js';
+import { h, redraw } from '../core/dom.js';
+import { compare, messageOf } from '../core/format.js';
 import { watch } from '../core/watch.js';
 import { actionButton, removal } from '../parts/dialog.js';
 import { table } from '../parts/table.js';
-import { card, command, empty, field, finder, heading, link, loaded, matcher, time } from '../parts/widgets.js';
+import { card, command, empty, field, finder, heading, link, loaded, matcher, notice, time } from '../parts/widgets.js';
 import { serviceLinks } from '../services/list.js';
 
 /**
@@ -29,9 +30,37 @@ function create(kind) {
 	};
 }
 
+/** @param {import('../core/types.js').ServiceSpec | undefined} spec @param {StoredFile} file */
+function names(spec, { ID }) {
+	const c = spec?.TaskTemplate.ContainerSpec;
+	return c?.Secrets?.some(s => s.SecretID === ID) || c?.Configs?.some(s => s.ConfigID === ID);
+}
+
 /** @param {StoredFile} file */
-const usersOf = ({ ID }) => [...cluster.services.values()].filter(({ Spec: { TaskTemplate: { ContainerSpec: c } } }) =>
-	c.Secrets?.some(s => s.SecretID === ID) || c.Configs?.some(s => s.ConfigID === ID));
+const usersOf = file => [...cluster.services.values()].filter(s => names(s.Spec, file));
+
+/**
+ * The page removes nothing that a kept release needs.
+ * @param {Kind} kind @param {StoredFile} file @returns {import('../parts/dialog.js').Action}
+ */
+function remove(kind, file) {
+	const { Name } = file.Spec, former = [...cluster.services.values()].filter(s => names(s.PreviousSpec, file));
+	/** @type {{value?: {Stack: string, Number: number}[], error?: string}} */
+	const releases = {};
+	// Version 0.5.0 lacks the route.
+	get(`/_mesh/${kind}s/${file.ID}/releases`).catch(error => error.status === 404 ? [] : Promise.reject(error))
+		.then(all => { releases.value = all; }, error => { releases.error = messageOf(error); }).finally(redraw);
+
+	/** @param {{Stack: string, Number: number}[]} needing */
+	function consequences(needing) {
+		if (!needing.length) return former.length > 0 && notice('warning', `${former.map(s => s.Spec.Name).join(', ')} can then no longer roll back to the previous spec.`);
+		const kept = needing.map(r => `release ${r.Number} of ${r.Stack}`).sort(compare).join(', ');
+		return notice('warning', h('p', null, `Kept releases need it: ${kept}. Without it, no rollback can return to them.`),
+			h('p.quiet', null, 'If it has leaked, run the command yourself.'));
+	}
+
+	return { ...removal(kind, Name, 'Its contents are lost. No service uses it now.'), body: () => loaded(releases, consequences), ready: () => releases.value?.length === 0 };
+}
 
 /**
  * The front door's own secrets have a colon in their names, which no other may have. A label names those of users.
@@ -57,7 +86,7 @@ function list(kind, signal) {
 					{ title: 'Services', class: 'long', cell: f => [serviceLinks(usersOf(f)), ' ', ofDoor(f) && link(['door'], 'Front door')] },
 					{ title: 'Created', order: f => -Date.parse(f.CreatedAt), cell: f => time(f.CreatedAt) },
 					{ title: '', class: 'number', cell: f => !usersOf(f).length && !ofDoor(f) &&
-						actionButton('Remove', () => removal(kind, f.Spec.Name, 'Its contents are lost. No service uses it.'), 'small risky') },
+						actionButton('Remove', () => remove(kind, f), 'small risky') },
 				]) : empty(kind, `No ${kind}s yet`, lesson, command([kind, 'create', example, 'FILE']), add)),
 		];
 	};

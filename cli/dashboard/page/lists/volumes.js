@@ -11,13 +11,20 @@ import { badge, bar, card, command, empty, finder, heading, loaded, matcher, not
 import { serviceLinks } from '../services/list.js';
 
 /**
- * @typedef {{NodeID: string, Hostname: string, State: string, Size: number, Shared: boolean, Services: string[], Containers: string[], AgeSeconds?: number, Error?: string}} Copy
+ * @typedef {{NodeID: string, Hostname: string, NodeState: string, State: string, Size: number, Shared: boolean, Services: string[], Containers: string[],
+ *   AgeSeconds?: number, Error?: string}} Copy
  * @typedef {{ID: string, Volumes: string[], FromHostname: string, ToHostname: string, State: string, TotalBytes: number, DoneBytes: number, Error?: string}} Move
  */
 
 /** @param {Copy} copy */
-const state = ({ State, AgeSeconds, Error }) => row(badge(State === 'missing' || Error ? 'warning' : State === 'in use' ? 'ok' : 'idle', State),
-	AgeSeconds !== undefined && quiet(`${AgeSeconds} s ago`));
+function stateBadge({ NodeState, State, Error }) {
+	if (NodeState !== 'ready') return [badge('error', `node ${NodeState}`), State !== 'in use' && quiet(State)];
+	if (State === 'missing' || Error) return badge('warning', State);
+	return badge(State === 'in use' ? 'ok' : 'idle', State);
+}
+
+/** @param {Copy} copy */
+const state = copy => row(stateBadge(copy), copy.AgeSeconds !== undefined && quiet(`${copy.AgeSeconds} s ago`));
 
 /** @param {Move} move */
 const progress = move => h('div.flow', { key: move.ID },
@@ -27,7 +34,7 @@ const progress = move => h('div.flow', { key: move.ID },
 /** @type {import('../core/types.js').View} */
 export function volumesView(_, signal) {
 	/** @type {import('../core/watch.js').Answer<{Volumes: {Name: string, Path?: string, Copies: Copy[], BackupAt?: string}[], Backups?: boolean, Warnings: string[]}>} */
-	const volumes = watch('/_mesh/volumes', signal, { on: ['volume', 'service'], every: 10000 });
+	const volumes = watch('/_mesh/volumes', signal, { on: ['volume', 'service', 'node'], every: 10000 });
 	/** @type {import('../core/watch.js').Answer<Move[]>} */
 	const moves = watch('/_mesh/moves', signal, { on: ['volume'], every: 3000 });
 	const local = watch('/_mesh/node', signal);

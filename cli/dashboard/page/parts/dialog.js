@@ -22,6 +22,7 @@ import { command, notice } from './widgets.js';
  * @property {() => string} [input] the command's standard input
  * @property {Record<string, string>} [env]
  * @property {() => void} [after]
+ * @property {() => void} [failed]
  */
 
 /** @param {string} label @param {(close: () => void) => Content} render @param {string} [classes] */
@@ -49,7 +50,7 @@ export function ask(action) {
 	async function submit(event, close) {
 		const form = /** @type {Element} */ (event.target);
 		event.preventDefault();
-		if (busy) return;
+		if (busy || action.ready?.() === false) return;
 		[busy, failure] = [true, ''];
 		try {
 			const ran = await run(args(), action.input?.(), action.env);
@@ -60,7 +61,8 @@ export function ask(action) {
 			action.after?.();
 		} catch (error) {
 			failure = messageOf(error);
-			if (!form.isConnected) toast('error', failure, line());
+			if (form.isConnected) action.failed?.();
+			else toast('error', failure, line());
 		}
 		busy = false;
 		refreshAll();
@@ -69,11 +71,12 @@ export function ask(action) {
 
 	openDialog(action.title, close => h('form', { onsubmit: (/** @type {Event} */ event) => submit(event, close) },
 		h('h2', null, action.title),
-		action.text && h('p.quiet', null, action.text),
-		h('div.flow', null, action.body?.()),
-		// A team's dashboard runs on another machine, which does not have the user's logins.
-		action.pulls && !session.now?.Team &&
-			h('label.check', null, h('input', { type: 'checkbox', name: 'login', onchange: () => { login = !login; } }), 'Private image: give the nodes my registry login'),
+		h('div.fields', null,
+			action.text && h('p.quiet', null, action.text),
+			h('div.flow', null, action.body?.()),
+			// A team's dashboard runs on another machine, which does not have the user's logins.
+			action.pulls && !session.now?.Team &&
+				h('label.check', null, h('input', { type: 'checkbox', name: 'login', onchange: () => { login = !login; } }), 'Private image: give the nodes my registry login')),
 		command(line()),
 		failure && notice('error', h('pre', null, failure)),
 		h('footer', null,

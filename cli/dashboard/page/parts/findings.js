@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // What `why` and `doctor` have found, and what a change does to a spec.
 import { h } from '../core/dom.js';
-import { imageName } from '../core/format.js';
+import { imageName, plainError } from '../core/format.js';
 import { icon } from './icons.js';
-import { command, time } from './widgets.js';
+import { advisedCommand, advisedLines } from './remedies.js';
+import { time } from './widgets.js';
 
 /**
  * @typedef {import('../core/types.js').Finding} Finding
@@ -11,15 +12,15 @@ import { command, time } from './widgets.js';
  */
 
 /** @param {Finding} found @param {Content} [subject] */
-const title = ({ Text }, subject) => h('span', null, subject && h('b.subject', null, subject), Text);
+const title = ({ Text }, subject) => h('span', null, subject && h('b.subject', null, subject), plainError(Text));
 
 /** @param {Finding} found */
 const body = ({ Evidence, Mend, Commands, Lines, Since }) => [
 	Since && h('p.quiet', null, 'began ', time(Since)),
 	Boolean(Evidence?.length) && h('pre', null, Evidence?.join('\n')),
 	Mend && h('p.quiet', null, Mend),
-	Commands?.map(command),
-	Lines && h('pre', null, Lines.join('\n')),
+	Commands?.map(advisedCommand),
+	Lines && advisedLines(Lines),
 ];
 
 /** @param {Finding} found @param {Content} [subject] */

@@ -2,7 +2,7 @@
 // Tasks with their past, as `service ps` and `node ps` list them.
 import { cluster, nodeName, nodeRef, taskName, taskState } from '../core/cluster.js';
 import { h } from '../core/dom.js';
-import { compare, imageName, memory, percent } from '../core/format.js';
+import { compare, imageName, memory, percent, plainError } from '../core/format.js';
 import { here, setQuery } from '../core/router.js';
 import { watch } from '../core/watch.js';
 import { table } from './table.js';
@@ -23,7 +23,7 @@ export function nodeLink(id) {
 const isPast = task => task.DesiredState === 'shutdown' && !['running', 'starting'].includes(task.Status.State);
 
 /** @type {Column} */
-const ERROR_COLUMN = { title: 'Error', class: 'long', cell: t => t.Status.Err && h('span.error-text', null, t.Status.Err) };
+const ERROR_COLUMN = { title: 'Error', class: 'long', cell: t => t.Status.Err && h('span.error-text', null, plainError(t.Status.Err)) };
 /** @type {Column} */
 const READY_COLUMN = {
 	title: 'Ready', class: 'long',
@@ -66,7 +66,7 @@ export function taskList(kind, id, signal) {
 	const columns = () => [
 		{ title: 'Task', order: taskName, cell: t => usage ? h('b', { title: t.ID }, taskName(t))
 			: link(['services', cluster.services.get(t.ServiceID)?.Spec.Name ?? t.ServiceID], taskName(t)) },
-		{ title: 'State', order: t => t.Status.State, cell: t => badge(...taskState(t.Status.State, t.DesiredState)) },
+		{ title: 'State', order: t => t.Status.State, cell: t => badge(...taskState(t.Status.State, t.DesiredState, t.NodeID)) },
 		...tasks.value?.some(t => t.Status.Readiness) ? [READY_COLUMN] : [],
 		...shareColumns(traffic?.value?.Tasks ?? []),
 		...usage ? [NODE_COLUMN] : [],

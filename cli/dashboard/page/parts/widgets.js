@@ -116,11 +116,11 @@ export const select = (label, value, options, choose) =>
 		options.map(([id, title]) => h('option', { key: id, value: id }, title)));
 
 /**
- * An input that edits form[name].
+ * An input that edits form[name]. One of a single line takes a word, and drops the spaces around it.
  * @template {string} K
- * @param {string} label @param {Record<K, string>} form @param {K} name @param {import('../core/dom.js').Props} [props] with rows: several lines
+ * @param {string} label @param {Record<K, string>} form @param {K} name @param {import('../core/dom.js').Props} [props] with rows: several lines; with spaces: several words
  */
 export const field = (label, form, name, props = {}) => h('label.field', null, h('span', null, label), h(props.rows ? 'textarea' : 'input', {
-	name, value: form[name], autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false', ...props,
-	oninput: (/** @type {Event} */ event) => { form[name] = valueOf(event); },
+	name, value: form[name], autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false', ...props, spaces: undefined,
+	oninput: (/** @type {Event} */ event) => { form[name] = props.spaces || props.rows ? valueOf(event) : valueOf(event).trim(); },
 }));

@@ -4,30 +4,16 @@ import { get } from '../core/api.js';
 import { cluster, isJob } from '../core/cluster.js';
 import { h, redraw } from '../core/dom.js';
 import { imageName } from '../core/format.js';
+import { pairFlags, pairsOf } from '../core/pairs.js';
 import { go } from '../core/router.js';
 import { actionButton, removal } from '../parts/dialog.js';
 import { field, notice } from '../parts/widgets.js';
+import { previewedRollback } from '../stacks/rollback.js';
 
 /**
  * @typedef {import('../core/types.js').Service} Service
  * @typedef {import('../parts/dialog.js').Action} Action
  */
-
-/** @param {string} text */
-const linesOf = text => text.split('\n').filter(line => line.trim());
-
-/**
- * The flags that turn one list of NAME=VALUE into another. A pair with a line break cannot be edited as a line, and stays.
- * @param {string} flag without "-add" and "-rm" @param {string[]} before @param {string} text a pair a line
- */
-export function pairFlags(flag, before, text) {
-	const editable = before.filter(pair => !pair.includes('\n')), after = linesOf(text), nameOf = (/** @type {string} */ pair) => pair.split('=')[0];
-	const fragments = before.filter(pair => pair.includes('\n')).flatMap(pair => pair.split('\n'));
-	return [
-		...editable.map(nameOf).filter(name => !after.map(nameOf).includes(name)).flatMap(name => [`--${flag}-rm`, name]),
-		...after.filter(pair => !editable.includes(pair) && !fragments.includes(pair)).flatMap(pair => [`--${flag}-add`, pair]),
-	];
-}
 
 /**
  * The named volumes of which each node has its own copy, unless a label says that this is meant.
@@ -93,11 +79,11 @@ function update({ ID, Spec }) {
 
 /** @param {Service} service @param {number} [version] @returns {Action} */
 export function rollBack({ ID, Spec: { Name } }, version) {
-	const files = filesAtRisk(ID);
+	const files = filesAtRisk(ID), words = ['service', 'rollback', ...version ? ['--to', String(version)] : []];
+	const rollback = previewedRollback(words, Name, async () => (await get(`/services/${ID}`)).Version.Index);
 	return {
-		title: `Roll back ${Name}?`, verb: 'Roll back', done: `Rolling back ${Name}`, body: files.notices, ready: files.known,
-		text: `It gets ${version ? `the spec of version ${version}` : 'its previous spec'} again. Tasks that differ from it are replaced.`,
-		args: () => ['service', 'rollback', '--detach', ...version ? ['--to', String(version)] : [], Name],
+		...rollback, title: `Roll back ${Name}?`, text: `It gets ${version ? `the spec of version ${version}` : 'its previous spec'} again.`,
+		body: () => [rollback.body(), files.notices()], ready: () => files.known() && rollback.ready(),
 	};
 }
 
@@ -143,12 +129,12 @@ export function create() {
 			field('Image', form, 'image', { required: true, placeholder: 'nginx:alpine', pattern: '[^\\-].*' }),
 			h('div.pair', null, field('Published port', form, 'publish', { placeholder: '8080:80' }), field('Network', form, 'network', { list: 'overlays' })),
 			h('datalist', { id: 'overlays' }, cluster.networks.filter(n => n.Scope === 'swarm' && !n.Ingress).map(n => h('option', null, n.Name))),
-			field('Host name, served over HTTPS', form, 'host', { placeholder: 'shop.example.com' }),
+			field('Host name, served over HTTPS', form, 'host', { placeholder: 'shop.example.com', spaces: true }),
 			h('div.pair', null, field('Volume', form, 'volume', { placeholder: 'rows', required: hasVolume(), pattern: '[^,"]*' }),
-				field('Mounted at', form, 'path', { placeholder: '/var/lib/postgresql/data', required: hasVolume(), pattern: '/[^,"]*' })),
+				field('Mounted at', form, 'path', { placeholder: '/var/lib/postgresql/data', required: hasVolume(), pattern: '/[^,"]*', spaces: true })),
 			field('Environment, one NAME=VALUE a line', form, 'env', { rows: 2 }),
 		],
 		args: () => ['service', 'create', '--detach', '--name', form.name || 'NAME', '--replicas', form.replicas, ...optional('publish'), ...optional('network'),
-			...host(), ...mount(), ...linesOf(form.env).flatMap(pair => ['--env', pair]), form.image.trim() || 'IMAGE'],
+			...host(), ...mount(), ...pairsOf(form.env).flatMap(pair => ['--env', pair]), form.image.trim() || 'IMAGE'],
 	};
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The table of services.
 import { mayChange } from '../core/api.js';
-import { cluster, hueOf, isJob, serviceState, stackOf } from '../core/cluster.js';
+import { cluster, hostsOf, hueOf, isJob, serviceState, stackOf } from '../core/cluster.js';
 import { h } from '../core/dom.js';
 import { imageName, memory, number, percent } from '../core/format.js';
 import { address } from '../core/router.js';
@@ -19,11 +19,6 @@ export const imageOf = service => imageName(service.Spec.TaskTemplate.ContainerS
 /** @param {Service} service */
 export const portsOf = service => (service.Endpoint?.Ports ?? []).map(p =>
 	`${p.PublishedPort ?? '*'} → ${p.TargetPort}${p.Protocol === 'tcp' ? '' : `/${p.Protocol}`}${p.PublishMode === 'host' ? ' (host)' : ''}`);
-/**
- * The names that it has at the front door.
- * @param {Service} service
- */
-export const hostsOf = service => (service.Spec.Labels?.['mesh.http.host'] ?? '').split(',').map(host => host.trim()).filter(Boolean);
 /**
  * How clients reach it: its first name, and its ports.
  * @param {Service} service

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // A shell in a task, on whichever node it runs.
 import { post, stream } from '../core/api.js';
-import { cluster, nodeName, taskName } from '../core/cluster.js';
+import { cluster, isNodeDown, nodeName, taskName } from '../core/cluster.js';
 import { h, redraw } from '../core/dom.js';
 import { compare, messageOf } from '../core/format.js';
 import { here, setQuery } from '../core/router.js';
 import { library } from '../parts/library.js';
 import { command, empty, field, notice, quiet, select } from '../parts/widgets.js';
+
+/** @typedef {import('../core/types.js').Task} Task */
 
 const LOOK = {
 	fontFamily: 'ui-monospace, "SF Mono", Menlo, Consolas, "DejaVu Sans Mono", monospace', fontSize: 13.5, cursorBlink: true, scrollback: 5000,
@@ -68,13 +70,22 @@ async function attach(element, container, program, signal, ended) {
 	});
 }
 
+/** @param {Task} task */
+const titleOf = task => `${taskName(task)} on ${nodeName(cluster.nodes.get(task.NodeID))}`;
+
 /** @type {import('./service.js').Tab} */
 export function terminalTab({ ID }, signal) {
 	const form = { program: 'sh' };
-	/** @type {{key: number, stop: AbortController, container: string, ended?: string, failed?: boolean} | undefined} */
+	/** @type {{key: number, stop: AbortController, task: Task, ended?: string, failed?: boolean} | undefined} */
 	let shell;
 	const words = () => form.program.trim().split(/\s+/);
 	signal.addEventListener('abort', () => shell?.stop.abort());
+
+	/** @param {Task} task */
+	function open(task) {
+		shell?.stop.abort();
+		shell = { key: (shell?.key ?? 0) + 1, stop: new AbortController(), task };
+	}
 
 	/** @param {NonNullable<typeof shell>} mine */
 	function screen(mine) {
@@ -83,29 +94,37 @@ export function terminalTab({ ID }, signal) {
 			redraw();
 		};
 		return h('div.terminal-frame', { key: mine.key }, h('div', {
-			mount: (/** @type {HTMLElement} */ element) => attach(element, mine.container, words(), mine.stop.signal, ended).catch(error => ended(messageOf(error))),
+			mount: (/** @type {HTMLElement} */ element) => attach(element, mine.task.ContainerID, words(), mine.stop.signal, ended).catch(error => ended(messageOf(error))),
 		}));
 	}
 
 	return () => {
-		const tasks = cluster.tasks.filter(t => t.ServiceID === ID && t.State === 'running' && t.ContainerID).sort((a, b) => compare(taskName(a), taskName(b)));
-		const task = tasks.find(t => t.ID === here().query.task) ?? tasks[0];
-		if (!task && !shell) return empty('terminal', 'No task runs', 'A terminal needs a running task. The overview says why there is none.');
+		const tasks = cluster.tasks.filter(t => t.ServiceID === ID && t.State === 'running' && t.ContainerID && !isNodeDown(t.NodeID))
+			.sort((a, b) => compare(taskName(a), taskName(b)));
+		// While there is a terminal, the list names its task, also one that has gone.
+		const task = shell?.task ?? tasks.find(t => t.ID === here().query.task) ?? tasks[0];
+		if (!task) return empty('terminal', 'No task runs', 'A terminal needs a running task. The overview says why there is none.');
+		const runs = tasks.some(t => t.ID === task.ID), options = tasks.map(t => /** @type {[string, string]} */ ([t.ID, titleOf(t)]));
 		/** @param {Event} event */
 		const onsubmit = event => {
 			event.preventDefault();
-			shell?.stop.abort();
-			shell = { key: (shell?.key ?? 0) + 1, stop: new AbortController(), container: task.ContainerID };
+			open(task);
+		};
+		/** @param {string} id */
+		const choose = id => {
+			const chosen = tasks.find(t => t.ID === id);
+			setQuery({ task: id });
+			if (shell && chosen) open(chosen);
 		};
 		return [
 			h('form.toolbar', { onsubmit },
-				select('Task', task?.ID ?? '', tasks.map(t => [t.ID, `${taskName(t)} on ${nodeName(cluster.nodes.get(t.NodeID))}`]), id => setQuery({ task: id })),
-				field('Program', form, 'program', { required: true }),
-				h('button.primary.action', { disabled: !task }, shell ? 'Open again' : 'Open'),
+				select('Task', task.ID, runs ? options : [[task.ID, `${titleOf(task)} (gone)`], ...options], choose),
+				field('Program', form, 'program', { required: true, spaces: true }),
+				h('button.primary.action', { disabled: !runs }, shell ? 'Open again' : 'Open'),
 				shell && !shell.ended && h('span.last', null, quiet('Shift+Esc leaves the terminal'))),
 			shell?.ended && notice(shell.failed ? 'error' : 'info', shell.ended),
 			shell ? screen(shell) : empty('terminal', 'A shell in a task', 'It runs inside the container, as the container\'s user. What you change there is lost when the task is replaced.'),
-			task && command(['exec', '-it', task.ContainerID.slice(0, 12), ...words()]),
+			runs && command(['exec', '-it', task.ContainerID.slice(0, 12), ...words()]),
 		];
 	};
 }

@@ -2,6 +2,7 @@
 // What the editor holds, and the commands of meshctl that open, check and deploy it.
 import { run } from '../core/api.js';
 import { messageOf } from '../core/format.js';
+import { nameOf, pairsOf } from '../core/pairs.js';
 
 /**
  * @typedef {import('../core/types.js').Change} Change
@@ -35,6 +36,9 @@ const EXAMPLE = `services:
  */
 const keptVariables = (opened, editable) => Object.entries(opened?.Variables ?? {}).filter(([, value]) => /^.*$/.test(value) === editable);
 
+/** @param {Draft} draft */
+const typedVariables = ({ opened, variables }) => pairsOf(variables, keptVariables(opened, true).map(pair => pair.join('=')));
+
 /** @param {string} name @param {Opened} [opened] @returns {Draft} */
 export const newDraft = (name, opened) => ({
 	name, opened, prune: false, overwrite: false, variables: keptVariables(opened, true).map(pair => pair.join('=')).join('\n'),
@@ -55,8 +59,8 @@ export const sameFiles = (a, b) => JSON.stringify([a.Files, a.Read, a.Variables]
  * The command that deploys the draft, without the stack's name.
  * @param {Draft} draft @returns {{args: string[], input: string, env?: Record<string, string>}}
  */
-export function deployment({ opened, files, variables, prune, overwrite }) {
-	const pairs = variables.split('\n').map(line => /^\s*([^\s=]+)=(.*)/.exec(line)).flatMap(pair => pair ? [pair.slice(1)] : []);
+export function deployment(draft) {
+	const { opened, files, prune, overwrite } = draft, pairs = typedVariables(draft).map(pair => [nameOf(pair), pair.slice(nameOf(pair).length + 1)]);
 	const Variables = Object.fromEntries([...keptVariables(opened, false), ...pairs]);
 	if (!opened) return { args: ['stack', 'deploy', '-c', '-'], input: files[0].Text, env: Variables };
 	const n = opened.Files.length, Read = Object.fromEntries(files.slice(n).map(file => [file.Name, file.Text]));
@@ -72,6 +76,8 @@ export function deployment({ opened, files, variables, prune, overwrite }) {
  */
 export async function check(draft) {
 	const { name, opened } = draft, { args, input, env } = deployment(draft);
+	const wrong = typedVariables(draft).find(pair => !/^[^\s=]+=/.test(pair));
+	if (wrong) return { valid: false, messages: [`Write the variable "${nameOf(wrong)}" as NAME=VALUE.`] };
 	try {
 		const dryRun = [...args, ...opened ? [] : ['--resolve-image', 'never'], '--dry-run', '--format', 'json', name];
 		const ran = await run(name ? dryRun : ['stack', 'config', '-c', '-'], input, env);

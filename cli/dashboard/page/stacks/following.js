@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The repository that a stack follows, with the log of its last build.
 import { h } from '../core/dom.js';
+import { plainError } from '../core/format.js';
 import { watch } from '../core/watch.js';
 import { actionButton } from '../parts/dialog.js';
 import { badge, card, facts, link, mono, notice, row, time } from '../parts/widgets.js';
@@ -33,7 +34,7 @@ const actions = name => row(
 function panel(follow) {
 	const { Stack, Repository, Status, Webhook, Notify } = follow;
 	if (!Repository) return card('Webhook', facts([['Releases go to', Notify?.URL], ['Last post', Notify?.Error]]));
-	const failed = Status.State === 'failed', problem = Status.FetchError || Status.Message;
+	const failed = Status.State === 'failed', problem = plainError(Status.FetchError || Status.Message);
 	return card('Repository', h('div.flow', null,
 		problem && notice(failed ? 'error' : 'warning', problem),
 		facts([

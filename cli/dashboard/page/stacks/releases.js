@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The releases of a stack, and the way back to one.
-import { get, run } from '../core/api.js';
-import { h, redraw } from '../core/dom.js';
-import { messageOf } from '../core/format.js';
+import { get } from '../core/api.js';
+import { h } from '../core/dom.js';
+import { plainError } from '../core/format.js';
 import { watch } from '../core/watch.js';
 import { actionButton } from '../parts/dialog.js';
-import { badge, link, loading, mono, notice, quiet, tag, time } from '../parts/widgets.js';
-import { preview } from './steps.js';
+import { badge, link, mono, notice, quiet, tag, time } from '../parts/widgets.js';
+import { previewedRollback } from './rollback.js';
 
 /**
  * @typedef {{Name: string, Action: string, State: string, Message: string}} Rollout
@@ -22,25 +22,19 @@ export const watchStack = (name, signal, got) => watch(`/_mesh/stacks/${encodeUR
 
 /** @param {string} name @param {number} number @returns {import('../parts/dialog.js').Action} */
 function rollBack(name, number) {
-	const args = ['stack', 'rollback', '--to', String(number)];
-	/** @type {import('./steps.js').Step[] | undefined} */
-	let steps;
-	let failure = '', warnings = '', follows = false;
-	// A daemon without this route follows nothing.
-	const asked = get('/_mesh/follows').catch(() => []).then((/** @type {import('./following.js').Follow[]} */ all) => {
+	let follows = false;
+
+	async function fetchVersion() {
+		/** @type {import('./following.js').Follow[]} A daemon without this route follows nothing. */
+		const all = await get('/_mesh/follows').catch(() => []);
 		follows = all.some(f => f.Stack === name && f.Repository && f.Status.State !== 'suspended');
-	});
-	asked.then(() => run([...args, '--dry-run', '--format', 'json', name])).then(ran => {
-		if (ran.ExitCode) throw new Error(ran.Errors.trim());
-		[steps, warnings] = [JSON.parse(ran.Output), ran.Errors];
-	}).catch(error => { failure = messageOf(error); }).finally(redraw);
+		return (await get(`/_mesh/stacks/${encodeURIComponent(name)}`)).Version;
+	}
+
+	const rollback = previewedRollback(['stack', 'rollback', '--to', String(number)], name, fetchVersion);
 	return {
-		title: `Roll ${name} back to release ${number}?`, text: 'This makes a new release. The data in volumes stays as it is.', verb: 'Roll back', done: `Rolling back ${name}`,
-		body: () => [
-			follows && notice('warning', 'This suspends following: pushes are not deployed until you click "Deploy now".'),
-			steps ? preview(steps, warnings.split('\n').filter(Boolean)) : failure ? notice('error', h('pre', null, failure)) : loading(),
-		],
-		ready: () => Boolean(steps), args: () => [...args, '--detach', name],
+		...rollback, title: `Roll ${name} back to release ${number}?`, text: 'This makes a new release. The data in volumes stays as it is.',
+		body: () => [follows && notice('warning', 'This suspends following: pushes are not deployed until you click "Deploy now".'), rollback.body()],
 	};
 }
 
@@ -52,8 +46,8 @@ function details({ State, Message, Services = [] }) {
 	});
 	return [
 		actions.length > 0 && h('p.quiet', null, actions.join(' · ')),
-		Message && h('p', { class: State === 'failed' ? 'error-text' : 'quiet' }, Message),
-		Services.filter(s => s.State !== 'completed' && !Message.includes(s.Message)).map(s => h('p', null, link(['services', s.Name], s.Name), `: ${s.Message}`)),
+		Message && h('p', { class: State === 'failed' ? 'error-text' : 'quiet' }, plainError(Message)),
+		Services.filter(s => s.State !== 'completed' && !Message.includes(s.Message)).map(s => h('p', null, link(['services', s.Name], s.Name), `: ${plainError(s.Message)}`)),
 	];
 }
 
@@ -62,7 +56,7 @@ function details({ State, Message, Services = [] }) {
  * @param {Stack} stack
  */
 export const releaseNotices = ({ Drift, Releases: [newest] }) => [
-	newest?.State === 'failed' && notice('error', `Release ${newest.Number} has failed: ${newest.Message}`),
+	newest?.State === 'failed' && notice('error', `Release ${newest.Number} has failed: ${plainError(newest.Message)}`),
 	Drift.length > 0 && notice('warning', `Not as release ${newest.Number} says: `, Drift.map((name, i) => [i > 0 && ', ', link(['services', name, 'history'], name)])),
 ];
 

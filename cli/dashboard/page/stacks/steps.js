@@ -5,10 +5,16 @@ import { count } from '../core/format.js';
 import { changes } from '../parts/findings.js';
 import { badge, notice, quiet } from '../parts/widgets.js';
 
-/** @typedef {{Kind: string, Name: string, Action: string, Restarts: boolean, Tasks: number, Changes: import('../core/types.js').Change[]}} Step */
+/** @typedef {{Kind: string, Name: string, Action: string, Restarts: boolean, Tasks?: number, Changes: import('../core/types.js').Change[]}} Step */
 
 /** @type {Record<string, [import('../core/types.js').Tone, string]>} */
 const STEPS = { create: ['ok', 'Create'], update: ['info', 'Update'], remove: ['error', 'Remove'] };
+
+/** @param {boolean} restarts @param {number} [tasks] */
+function restartText(restarts, tasks) {
+	if (!restarts) return 'no restart';
+	return `restarts ${tasks === undefined ? 'its tasks' : count(tasks, 'task')}`;
+}
 
 /** @param {Step[]} steps @param {string[]} [warnings] of the dry run */
 export function preview(steps, warnings = []) {
@@ -17,7 +23,7 @@ export function preview(steps, warnings = []) {
 		warnings.map(text => notice('warning', text.replace(/^warning: /, ''))),
 		changing.map(({ Kind, Name, Action, Restarts, Tasks, Changes }) => h('div', { key: `${Kind} ${Name}` },
 			h('div.row', null, badge(...STEPS[Action]), h('span', null, quiet(`${Kind} `), h('b', null, Name)),
-				Action === 'update' && Kind === 'service' && h('small.last', { class: Restarts ? 'warning-text' : 'quiet' }, Restarts ? `restarts ${count(Tasks, 'task')}` : 'no restart')),
+				Action === 'update' && Kind === 'service' && h('small.last', { class: Restarts ? 'warning-text' : 'quiet' }, restartText(Restarts, Tasks))),
 			Action === 'update' && changes(Changes))),
 		!changing.length ? quiet('Nothing that runs would change.') : kept > 0 && quiet(`${kept} unchanged`));
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The calls between services, from the outcomes in two answers of /_mesh/stats.
+import { isInside } from './inside.js';
 import { grown } from './rates.js';
 
 /**
@@ -23,6 +24,7 @@ const callsOf = (was, { Service, Now, Calls = [] }, seconds) => Calls.flatMap(/*
 	const failure = within(call.Failures?.Last, FAILURE_MS) ? call.Failure?.replace('_', ' ') : undefined;
 	// Only the called task counts the calls of a peer of the VPN.
 	if (!Service || (call.Inbound && !isPeer(call.Peer)) || !['service', 'address'].includes(call.Kind) || !(failure || within(call.LastAnswer, CALL_MS))) return [];
+	if (call.Kind === 'address' && isInside(call.Peer)) return [];
 	const earlier = was?.Calls?.find(c => c.Inbound === call.Inbound && c.Peer === call.Peer && c.Port === call.Port);
 	const rate = seconds > 0 ? grown(earlier?.Answered, call.Answered) / seconds : 0;
 	if (call.Inbound) return [{ From: call.Peer, To: Service, Port: call.Port, rate, failure }];

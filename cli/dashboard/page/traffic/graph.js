@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Who calls whom: the boxes and lines of the map, from published ports, calls, requests, splits, counters and dropped packets.
-import { cluster, groupBy, serviceNamed } from '../core/cluster.js';
+import { cluster, groupBy, hostsOf, serviceNamed } from '../core/cluster.js';
 import { bytes, count, number } from '../core/format.js';
 import { addUp } from '../door/requests.js';
-import { hostsOf } from '../services/list.js';
 import { sharesOf } from '../services/split.js';
 import { isPeer } from './calls.js';
+import { isInside } from './inside.js';
 import { noRate } from './rates.js';
 
 /**
@@ -49,6 +49,28 @@ function hostNotes(refused) {
 	return hosts.length > HOSTS_SHOWN ? [...shown, `and ${hosts.length - HOSTS_SHOWN} more`] : shown;
 }
 
+/**
+ * The proxy counts the clients that it refuses for the name, and for no service. Of those that share a name, only one with a rule can be meant.
+ * @param {Service} service @param {import('../door/requests.js').Part[]} requests
+ */
+function refusedAtNames(service, requests) {
+	const hosts = hostsOf(service).map(host => host.toLowerCase());
+	if (!Object.keys(service.Spec.Labels ?? {}).some(label => /^mesh\.(allow\.from$|.*\.sources)/.test(label))) return 0;
+	return requests.filter(p => !p.service && hosts.includes(p.name)).flatMap(p => p.codes).reduce((n, [code, rate]) => code === '403' ? n + rate : n, 0);
+}
+
+/**
+ * What comes to a service through its ports and its host names.
+ * @param {Service} service @param {import('./rates.js').Rates} rates @returns {Partial<Line>}
+ */
+function fromClients(service, rates) {
+	const rate = rates.published.get(service.Spec.Name) ?? noRate(), refused = refusedAtNames(service, rates.requests);
+	const { all, failed } = addUp(rates.requests.filter(p => p.service === service.ID));
+	const ports = service.Endpoint?.Ports?.length ? flow(rate.connections, all ? 0 : rate.bytes) : flow(0, all ? 0 : rate.bytes);
+	const [label = '', ...notes] = [ports.label, all && `${number(all)} req/s`, failed && `${number(failed)} failed/s`, refused && `${number(refused)} refused/s`].flatMap(row => row || []);
+	return { rate: ports.rate + all, busy: ports.busy || all > 0, kind: failed || refused ? 'drop' : 'call', label, notes: notes.length ? notes : undefined };
+}
+
 /** @param {string} id @returns {Box['kind']} */
 function kindOf(id) {
 	if (id === CLIENTS) return 'clients';
@@ -82,14 +104,12 @@ export function graphOf(calls, rates, drops) {
 
 	for (const service of cluster.services.values()) {
 		const name = service.Spec.Name, ports = (service.Endpoint?.Ports ?? []).flatMap(p => p.PublishedPort ? [`${p.PublishedPort}${p.Protocol === 'tcp' ? '' : `/${p.Protocol}`}`] : []);
-		const rate = rates.published.get(name) ?? noRate(), passing = flow(rate.connections, rate.bytes), id = `ports of ${name}`, trace = { to: name };
-		const hosts = hostsOf(service), requests = rates.requests.get(service.ID) ?? 0;
+		const passing = fromClients(service, rates), hosts = hostsOf(service), id = `ports of ${name}`, trace = { to: name };
 		if (hosts.length) ports.unshift(service.Spec.Labels?.['mesh.http.tls'] === 'off' ? 'HTTP' : 'HTTPS');
-		if (requests) Object.assign(passing, { rate: requests, busy: true, label: `${number(requests)} req/s` });
 		if (ports.length) {
 			const detail = [...ports, ...hosts].join(', ');
 			boxes.set(id, { id, kind: 'port', title: ports.length > 1 ? `${ports[0]} +${ports.length - 1}` : ports[0], trace });
-			line(CLIENTS, id, { ...passing, label: '', trace, detail });
+			line(CLIENTS, id, { rate: passing.rate, busy: passing.busy, trace, detail });
 			line(id, name, { ...passing, trace, detail });
 		}
 		for (const [other, share] of sharesOf(service).slice(1))
@@ -117,7 +137,7 @@ export function graphOf(calls, rates, drops) {
 
 	for (const drop of drops) {
 		const from = serviceNamed(drop.from) || isPeer(drop.from) ? drop.from : CLIENTS, known = serviceNamed(drop.to) || isPeer(drop.to), to = known ? drop.to : OUTSIDE;
-		if (from === CLIENTS && !known) continue;
+		if (from === CLIENTS && !known || isInside(drop.from) || isInside(drop.to)) continue;
 		const target = from === CLIENTS && boxes.has(`ports of ${to}`) ? `ports of ${to}` : to, passing = lines.get(`${from} > ${target}`);
 		line(from, target, {
 			kind: 'drop', label: passing?.busy && passing.label ? `${passing.label.split(', ')[0]}, drops` : 'dropped', detail: drop.rule || drop.text,

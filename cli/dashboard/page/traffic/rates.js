@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Rates from two answers of /_mesh/stats, summed over the nodes as `meshctl top` does.
-import { groupBy } from '../core/cluster.js';
-import { addUp, partsBetween } from '../door/requests.js';
+import { partsBetween } from '../door/requests.js';
 
 /**
  * @typedef {{connections: number, bytes: number, resets: number, failed: number}} Rate each per second
@@ -9,8 +8,9 @@ import { addUp, partsBetween } from '../door/requests.js';
  * @typedef {{ID: string, Stats?: {Time: string, Services?: ServiceStats[], Drops?: {ID: string, Text: string, Count: number}[],
  *   Outcomes?: import('./calls.js').TaskOutcomes[]}}} NodeStats
  * @typedef {{published: Map<string, Rate>, inner: Map<string, Rate>, drops: Map<string, {text: string, rate: number}>,
- *   requests: Map<string, number>, callers: import('../door/requests.js').Part[]}} Rates published: through ports and the front door, and inner: from other services, both by the service's
- *   name; drops: by reason; requests: from the front door, by the service's id; callers: the requests between tasks
+ *   requests: import('../door/requests.js').Part[], callers: import('../door/requests.js').Part[]}} Rates
+ *   published: through ports and the front door, and inner: from other services, both by the service's name;
+ *   drops: by reason; requests: at the front door; callers: the requests between tasks
  */
 
 /** @type {Record<keyof Rate, string[]>} */
@@ -21,7 +21,7 @@ const COUNTERS = {
 /** @returns {Rate} */
 export const noRate = () => ({ connections: 0, bytes: 0, resets: 0, failed: 0 });
 /** @returns {Rates} */
-export const noRates = () => ({ published: new Map(), inner: new Map(), drops: new Map(), requests: new Map(), callers: [] });
+export const noRates = () => ({ published: new Map(), inner: new Map(), drops: new Map(), requests: [], callers: [] });
 /**
  * A counter that is lower than before has begun anew.
  * @param {number} was @param {number} is
@@ -39,8 +39,7 @@ function add(rate, was, is, seconds) {
 
 /** @param {NodeStats[]} before @param {NodeStats[]} after @param {string | undefined} ingress the name of the network of published ports */
 export function ratesBetween(before, after, ingress) {
-	const rates = { ...noRates(), callers: partsBetween(before, after, 'Callers') };
-	for (const [service, parts] of groupBy(partsBetween(before, after), p => p.service)) rates.requests.set(service, addUp(parts).all);
+	const rates = { ...noRates(), requests: partsBetween(before, after), callers: partsBetween(before, after, 'Callers') };
 	for (const { ID, Stats: is } of after) {
 		const was = before.find(n => n.ID === ID)?.Stats, seconds = was && is ? (Date.parse(is.Time) - Date.parse(was.Time)) / 1000 : 0;
 		if (!was || !is || seconds <= 0) continue;

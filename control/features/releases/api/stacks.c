@@ -188,6 +188,36 @@ static void api_mesh_stack_source(struct req *r)
 	req_reply_json(r, 200, &w);
 }
 
+/* Lists the kept releases to which no rollback leads without this secret or config. */
+static void reply_needing(struct req *r, enum store_kind k)
+{
+	const void *object = need_object(r, k);
+	if (!object)
+		return;
+
+	struct jw w = jw_begin('[');
+	STORE_EACH(r->store, STORE_RELEASE, struct md_release, release) {
+		if (!plan_names(release_plan(r->store, release), k, store_name_of(k, object)))
+			continue;
+		jw_open(&w, '{');
+		jw_kstr(&w, "Stack", release->stack);
+		jw_kint(&w, "Number", (int64_t)release->number);
+		jw_close(&w, '}');
+	}
+	jw_close(&w, ']');
+	req_reply_json(r, 200, &w);
+}
+
+static void api_mesh_secret_releases(struct req *r)
+{
+	reply_needing(r, STORE_SECRET);
+}
+
+static void api_mesh_config_releases(struct req *r)
+{
+	reply_needing(r, STORE_CONFIG);
+}
+
 static int build_remove(struct req *r, struct store_tx *tx, struct mesh_err *)
 {
 	releases_forget(tx, r->arg[0]);
@@ -207,5 +237,7 @@ const struct route releases_routes[] = {
 	{ "GET", "/_mesh/stacks/{}/status", api_mesh_stack_release, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/stacks/{}/plan", api_mesh_stack_plan, R_MANAGER },
 	{ "GET", "/_mesh/stacks/{}/source", api_mesh_stack_source, R_MANAGER },
+	{ "GET", "/_mesh/secrets/{}/releases", api_mesh_secret_releases, R_MANAGER },
+	{ "GET", "/_mesh/configs/{}/releases", api_mesh_config_releases, R_MANAGER },
 	{ 0 },
 };

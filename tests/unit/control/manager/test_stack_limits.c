@@ -197,6 +197,8 @@ static const char *const closed[] = {
 	"POST /_mesh/reboots",
 	"DELETE /_mesh/reboots",
 	"DELETE /_mesh/stacks/{}",
+	"GET /_mesh/secrets/{}/releases",
+	"GET /_mesh/configs/{}/releases",
 	"GET /_mesh/usage",
 	"GET /_mesh/usage/nodes/{}",
 	"GET /_mesh/usage/services/{}",
