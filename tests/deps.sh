@@ -10,7 +10,7 @@ build="git make binutils clang-22 pkg-config bpftool libc6-dev linux-libc-dev
  node-xterm libjs-xterm libjs-codemirror"
 run="crun iproute2 nftables wireguard-go util-linux mount xz-utils bzip2 golang-github-containers-common ca-certificates"
 test="libcmocka-dev libldns-dev libclang-rt-22-dev lld-22 llvm-22 python3 python3-pytest python3-pytest-xdist python3-pytest-timeout python3-docker docker-compose
- docker-registry apache2-utils buildah netavark aardvark-dns ethtool openssh-server openssh-client clang-tidy-22 clang-format-22 shellcheck pyflakes3 lua-check
+ docker-registry apache2-utils buildah netavark slirp4netns aardvark-dns ethtool openssh-server openssh-client clang-tidy-22 clang-format-22 shellcheck pyflakes3 lua-check
  debhelper lintian build-essential patchelf procps mypy libfaketime libarchive-tools zstd restic iptables ipset e2fsprogs xfsprogs btrfs-progs iperf3 tcpdump wrk wireguard-tools bind9-dnsutils qrencode
  chromium fonts-dejavu-core node-typescript eslint fail2ban uacme pebble openssl bird2 python3-msgpack python3-yaml python3-grpcio python3-hpack rclone fuse3 hcloud-cli rsync gunicorn"
 # apt would remove another syslog daemon for it.

@@ -137,3 +137,21 @@ bool image_names_equal(const char *a, const char *b)
 
 	return streq(x, y);
 }
+
+static bool has_same_repository(const char *a, const char *b)
+{
+	CLEAN_FREE char *name_a = familiar(a);
+	CLEAN_FREE char *name_b = familiar(b);
+	CLEAN_FREE char *x = repository_of(name_a);
+	CLEAN_FREE char *y = repository_of(name_b);
+
+	return streq(x, y) && !streq(x, "sha256") && !starts_with(x, HOST);
+}
+
+bool build_name_may_use(const char *stack, const char *const *approved, size_t n, const char *image)
+{
+	for (size_t i = 0; i < n; i++)
+		if (streq(approved[i], image) || has_same_repository(approved[i], image))
+			return true;
+	return build_name_is_in(image, stack);
+}

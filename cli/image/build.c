@@ -30,7 +30,8 @@ static void add_list(struct buf *url, const char *key, const json_t *list)
 static char *build_url(const json_t *build, const char *file, bool quiet)
 {
 	static const char *const texts[][2] = {
-		{ "image", "t" }, { "target", "target" }, { "network", "networkmode" }, { "platform", "platform" }
+		{ "image", "t" },           { "target", "target" },   { "network", "networkmode" },
+		{ "platform", "platform" }, { "stack", "meshStack" },
 	};
 	static const char *const objects[][2] = { { "args", "buildargs" },
 		                                  { "labels", "labels" },
@@ -38,7 +39,8 @@ static char *build_url(const json_t *build, const char *file, bool quiet)
 		                                  { "cache_from", "cachefrom" },
 		                                  { "ulimits_list", "ulimits" } };
 	static const char *const switches[][2] = {
-		{ "no_cache", "nocache" }, { "pull", "pull" }, { "force_rm", "forcerm" }, { "squash", "squash" }
+		{ "no_cache", "nocache" }, { "pull", "pull" },           { "force_rm", "forcerm" },
+		{ "squash", "squash" },    { "limited", "meshLimited" },
 	};
 	struct buf url = { 0 };
 

@@ -29,7 +29,7 @@ struct deploy {
 	const char *stack, *commit;
 	struct repository *files;
 	json_t *bases;     /* All builds append the names of their base images. */
-	json_t *built;     /* These are the names that the commit's builds give. */
+	json_t *built;     /* These are the names that the commit's builds give, and the networks that they ask for. */
 	json_t *forbidden; /* It gets what only an administrator may do. It is NULL if the commit is approved. */
 };
 
@@ -89,6 +89,8 @@ static int place_build(const struct deploy *d, json_t *build, struct mesh_err *e
 	}
 	CLEAN_FREE char *checkout = realpath(GIT_CHECKOUT, NULL);
 	json_object_set(build, "bases", d->bases);
+	jset(build, "stack", json_string(d->stack));
+	jset(build, "limited", json_boolean(d->forbidden));
 	jset(build, "context", json_sprintf("%s/%s", checkout, context));
 	return 0;
 }
@@ -108,12 +110,34 @@ static bool may_build(const struct deploy *d, const char *image, bool further)
 
 static void note_build(const struct deploy *d, const json_t *service, const char *image, bool further)
 {
-	json_array_append_new(d->built, json_string(image));
+	/* With the file's name in the list, a push could give that name to an image of the leader, as a further tag. */
+	bool is_renamed = !further && !jb(service, "build.only");
+	CLEAN_FREE char *name = is_renamed ? build_name(d->stack, image) : xstrdup(image);
+
+	json_array_append_new(d->built, json_string(name));
 	if (d->forbidden && !may_build(d, image, further))
 		json_array_append_new(
 			d->forbidden,
 			json_sprintf("services.%s.build (%s): only an administrator may begin to build this",
 		                     js(service, "key"), image));
+}
+
+/* The leader's network, or that of one of its containers, stays allowed once it is approved. */
+static void note_network(const struct deploy *d, const json_t *service)
+{
+	const char *network = js(service, "build.network");
+	if (!streq(network, "host") && !starts_with(network, "container:"))
+		return;
+
+	CLEAN_FREE char *entry = xasprintf("network=%s", network);
+	json_array_append_new(d->built, json_string(entry));
+	EACH(one, jo(d->job, "MayBuild"))
+		if (streq(js(one, ""), entry))
+			return;
+	if (d->forbidden)
+		json_array_append_new(d->forbidden,
+		                      json_sprintf("services.%s.build.network: only an administrator may set this",
+		                                   js(service, "key")));
 }
 
 /* A build runs on the leader and moves a tag there, so it is checked before the release is. */
@@ -127,13 +151,7 @@ static int check_builds(const struct deploy *d, const json_t *plan, struct mesh_
 		note_build(d, service, js(build, "image"), false);
 		EACH(tag, jo(build, "tags"))
 			note_build(d, service, js(tag, ""), true);
-
-		/* Such a build would join the network of any container of the leader. */
-		if (d->forbidden && starts_with(js(build, "network"), "container:"))
-			json_array_append_new(
-				d->forbidden,
-				json_sprintf("services.%s.build.network: only an administrator may set this",
-			                     js(service, "key")));
+		note_network(d, service);
 	}
 	return json_array_size(d->forbidden) ? mesh_fail(err, MESH_E_FORBIDDEN, "a build needs an administrator") : 0;
 }
@@ -219,7 +237,14 @@ static int build_and_submit(const struct deploy *d, struct stack_files *in, stru
 	rc = check_builds(d, plan, err);
 	if (rc)
 		return rc;
-	if ((rc = log_in(d->job, err)) || (rc = stack_build(d->c, plan, err)))
+	rc = log_in(d->job, err);
+	if (rc)
+		return rc;
+
+	rc = stack_build(d->c, plan, err);
+	if (rc == MESH_E_FORBIDDEN && d->forbidden) /* The daemon has refused a base image. */
+		json_array_append_new(d->forbidden, json_string(mesh_err_text(err, rc)));
+	if (rc)
 		return rc;
 	pack_fill_plan(&d->files->pack, d->stack, plan);
 	return submit(d, plan, in->source, err);

@@ -12,13 +12,16 @@
 
 #include "base/os/fs.h"
 #include "base/core/sha256.h"
+#include "base/spec/build_names.h"
 #include "base/text/text.h"
 #include "control/helpers/build/build.h"
 #include "control/image/build_cache.h"
 #include "control/image/images_int.h"
+#include "control/image/stack_build.h"
 
 #define BUILDAH_GRACE_MS 5000 /* after SIGTERM it unmounts and removes its containers */
 #define PLAIN_NAME "Dockerfile"
+#define PUSHED "pushed" /* This file is in a store that a limited build has used. */
 
 struct build {
 	struct job job;
@@ -28,6 +31,9 @@ struct build {
 	bool always, pulled;      /* pull each image, also one that is here; the last of bases was */
 	const char *for_buildkit; /* see image_build_for_buildkit */
 	bool renamed;             /* buildah gets a copy of the Dockerfile, PLAIN_NAME */
+	char *store;
+	char *limited_to;         /* It is the stack of a limited build, and NULL for other builds. */
+	struct str_list approved; /* A limited build may use these images. */
 };
 
 static void next_base(struct build *b);
@@ -43,6 +49,9 @@ static void fini(struct job *j)
 	free(b->context);
 	free(b->file);
 	free(b->netns);
+	free(b->store);
+	free(b->limited_to);
+	strs_clear(&b->approved);
 	j->im->builds--;
 }
 
@@ -94,9 +103,8 @@ static void say(void *arg, const char *line)
 static void buildah(struct build *b, const char *verb, const char *const *more, size_t n, child_line line,
                     child_done done)
 {
-	CLEAN_FREE char *cache = xasprintf("%s/.build", b->job.im->dir);
-	const char *network = b->netns && streq(verb, "build") ? b->netns : BUILD_HOST_NETWORK;
-	const char *const begin[] = { BUILD_PROGRAM, b->program, cache, b->job.tmp, network, verb };
+	const char *network = streq(verb, "build") ? b->netns : ""; /* The other verbs only copy archives. */
+	const char *const begin[] = { BUILD_PROGRAM, b->program, b->store, b->job.tmp, network, verb };
 	CLEAN_FREE const char **argv = xcalloc(ARRAY_SIZE(begin) + n + 1, sizeof(*argv));
 
 	memcpy(argv, begin, sizeof(begin));
@@ -186,13 +194,16 @@ static void build(struct build *b)
 	const char *context = BUILD_WORK "/context", *id = BUILD_WORK "/id";
 	const char *ignore = write_ignore_file(b) ? BUILD_WORK "/ignore" : NULL;
 	CLEAN_FREE char *file = b->renamed ? xstrdup(BUILD_WORK "/" PLAIN_NAME) : xasprintf("%s/%s", context, b->file);
-	/* The capabilities of docker's containers that buildah does not give by itself. */
+	/* The capabilities of docker's containers that buildah does not give by itself. Raw packets would pass the routes that close subnets. */
+	bool is_closed = starts_with(b->netns, BUILD_OWN_NETWORK);
 	const char *const last[] = { "--isolation",
 		                     "chroot",
 		                     "--format",
 		                     "docker",
 		                     "--cap-add",
-		                     "CAP_AUDIT_WRITE,CAP_MKNOD,CAP_NET_RAW",
+		                     "CAP_AUDIT_WRITE,CAP_MKNOD",
+		                     is_closed ? "--cap-drop" : "--cap-add",
+		                     "CAP_NET_RAW",
 		                     "--iidfile",
 		                     id,
 		                     "-f",
@@ -212,7 +223,7 @@ static char *marker(const struct build *b, const char *name)
 {
 	char digest[72];
 	sha256_text(name, strlen(name), digest);
-	return xasprintf("%s/.build/%s", b->job.im->dir, digest + 7);
+	return xasprintf("%s/%s", b->store, digest + 7);
 }
 
 static bool has(const struct build *b, const char *name, const struct image *i)
@@ -260,11 +271,23 @@ static const char *option(const struct build *b, const char *name)
 	return NULL;
 }
 
+/* The digest in such a name may be the id of any image of the cluster, whatever the repository is. */
+static bool has_unapproved_digest(const struct build *b, const char *name)
+{
+	return b->limited_to && strchr(name, '@') && !strs_has(&b->approved, name);
+}
+
+static bool is_unapproved_id(const struct build *b, const char *name, const struct image *i)
+{
+	return i && has_unapproved_digest(b, name) && streq(strchr(name, '@') + 1, i->id);
+}
+
 static void on_base(void *arg, int code, const struct image *, const struct mesh_err *err)
 {
 	struct build *b = arg;
 	/* A build that ends at one of the stages may not need the images of later ones. */
-	if (code && (b->job.im->closing || b->job.abandoned || !option(b, "--target")))
+	bool may_lack = option(b, "--target") && !has_unapproved_digest(b, b->bases.v[b->bases.n - 1]);
+	if (code && (b->job.im->closing || b->job.abandoned || !may_lack))
 		job_end(&b->job, code, NULL, err);
 	else
 		next_base(b);
@@ -279,7 +302,8 @@ static void pull_base(struct build *b, const char *ref)
 {
 	char *auth = image_auth_of(b->job.auth, ref);
 	b->pulled = true;
-	images_pull(b->job.im, ref, option(b, "--platform"), auth, b->always, on_pulling, on_base, b);
+	bool only_registry = b->always || has_unapproved_digest(b, ref);
+	images_pull(b->job.im, ref, option(b, "--platform"), auth, only_registry, on_pulling, on_base, b);
 	free_secret(auth);
 }
 
@@ -293,7 +317,7 @@ static void next_base(struct build *b)
 			pull_base(b, b->bases.v[b->bases.n - 1]);
 			return;
 		}
-		if (!i || has(b, b->bases.v[b->bases.n - 1], i))
+		if (!i || is_unapproved_id(b, ref.v[0], i) || has(b, b->bases.v[b->bases.n - 1], i))
 			continue;
 		int rc = images_save_args(b->job.im, &ref, to, &args, NULL);
 		if (!rc)
@@ -334,6 +358,19 @@ static int avoid_cpp(struct build *b, const char *path, struct buf *text, struct
 	return fs_write(copy, buf_str(text), text->len, 0600, FS_CACHED, err);
 }
 
+static int check_bases(const struct build *b, struct mesh_err *err)
+{
+	for (size_t i = 0; b->limited_to && i < b->bases.n; i++) {
+		const char *name = b->bases.v[i];
+		bool is_known =
+			build_name_may_use(b->limited_to, (const char *const *)b->approved.v, b->approved.n, name);
+		if (!is_known || is_unapproved_id(b, name, images_find(b->job.im, name)))
+			return mesh_fail(err, MESH_E_FORBIDDEN, "only an administrator may begin to build on %.200s",
+			                 name);
+	}
+	return 0;
+}
+
 static void on_unpacked(void *arg, int code, struct buf *, struct buf *errout)
 {
 	struct build *b = arg;
@@ -354,12 +391,15 @@ static void on_unpacked(void *arg, int code, struct buf *, struct buf *errout)
 		rc = mesh_fail(&err, MESH_E_INVALID, "Cannot locate specified Dockerfile: %s", b->file);
 	else
 		rc = avoid_cpp(b, real, &text, &err);
+	if (!rc) {
+		image_build_bases(buf_str(&text), &b->aliases, &b->args, &b->bases);
+		rc = check_bases(b, &err);
+	}
 	if (rc) {
 		buf_fini(&text);
 		job_end(&b->job, rc, NULL, &err);
 		return;
 	}
-	image_build_bases(buf_str(&text), &b->aliases, &b->args, &b->bases);
 	for (size_t i = 0; i < b->bases.n; i++)
 		job_say_as(&b->job, (struct images_line){ IMAGES_LINE_BASE }, "%s", b->bases.v[i]);
 	b->for_buildkit = image_build_for_buildkit(buf_str(&text));
@@ -386,7 +426,47 @@ static void on_probed(void *arg, int code, struct buf *out, struct buf *errout)
 		job_run_shim(&b->job, argv, on_unpacked, b);
 }
 
+static char *network_of(const struct images_build *spec, const struct stack_build *stack)
+{
+	struct buf text = { 0 };
+	if (!stack || !stack->own_network)
+		return xstrdup(spec->netns ?: BUILD_HOST_NETWORK);
+
+	buf_puts(&text, BUILD_OWN_NETWORK);
+	for (size_t i = 0; i < stack->closed.n; i++)
+		buf_printf(&text, "%s,", stack->closed.v[i]);
+	return buf_take_str(&text);
+}
+
+/* A step can write to its store. So an approved commit, whose services may have privileges, takes none that a push has had. */
+static int open_stack_store(struct build *b, const char *cache, const struct stack_build *stack, struct mesh_err *err)
+{
+	char digest[72];
+	sha256_text(stack->stack, strlen(stack->stack), digest);
+	b->store = xasprintf("%s/stack-%s", cache, digest + strlen("sha256:"));
+
+	CLEAN_FREE char *pushed = xasprintf("%s/" PUSHED, b->store);
+	if (!stack->limited && !access(pushed, F_OK))
+		image_discard(b->job.im, b->store);
+	if (!stack->limited && !access(pushed, F_OK))
+		return mesh_fail(err, -EBUSY, "the stack's build cache is being removed: try again");
+
+	int rc = fs_make_dirs(b->store, 0700, err);
+	if (rc || !stack->limited)
+		return rc;
+
+	b->limited_to = xstrdup(stack->stack);
+	strs_add_all(&b->approved, &stack->bases);
+	return fs_write(pushed, "", 0, 0600, FS_SYNC, err);
+}
+
 void images_build(struct images *im, const struct images_build *spec, images_progress progress, images_cb cb, void *arg)
+{
+	images_build_for_stack(im, spec, NULL, progress, cb, arg);
+}
+
+void images_build_for_stack(struct images *im, const struct images_build *spec, const struct stack_build *stack,
+                            images_progress progress, images_cb cb, void *arg)
 {
 	(void)images_cache_collect(im, 0, im->filling);
 
@@ -395,7 +475,7 @@ void images_build(struct images *im, const struct images_build *spec, images_pro
 	im->builds++;
 	b->context = xstrdup(spec->context);
 	b->file = xstrdup(spec->file);
-	b->netns = spec->netns ? xstrdup(spec->netns) : NULL;
+	b->netns = network_of(spec, stack);
 	b->job.auth = spec->auth ? xstrdup(spec->auth) : NULL;
 	b->always = spec->pull;
 	strs_add_all(&b->args, &spec->args);
@@ -406,6 +486,16 @@ void images_build(struct images *im, const struct images_build *spec, images_pro
 	(void)fs_make_dirs(to, 0700, NULL); /* if it fails, mesh-layer reports the error */
 	(void)fs_make_dirs(store, 0700, NULL);
 	(void)utimensat(AT_FDCWD, store, NULL, 0); /* for images_cache_idle_since */
+
+	struct mesh_err err = { 0 };
+	if (!stack) {
+		b->store = TAKE(store);
+	} else if (open_stack_store(b, store, stack, &err)) {
+		(void)unlink(b->context);
+		job_end(&b->job, err.code, NULL, &err);
+		return;
+	}
+
 	/* Without buildah nothing is worth pulling. */
 	const char *argv[] = { "sh", "-c", "command -v buildah || exit 127", NULL };
 	job_run(&b->job, (struct child_spec){ { .argv = argv }, .on_done = on_probed, .arg = b });

@@ -17,7 +17,7 @@ from reboots import INSTALL, NO_SERVER, POSTGRES, SYSTEM_PATHS, sql
 
 PROVIDER = "10.0.0.8"
 REPOSITORY = f"--repository s3:http://{PROVIDER}:9000/shop --env-file /root/restic.env"
-PREPARE = f"""{NO_SERVER}; {INSTALL} postgresql git restic; {INSTALL} --install-recommends buildah netavark
+PREPARE = f"""{NO_SERVER}; {INSTALL} postgresql git restic; {INSTALL} --install-recommends buildah netavark slirp4netns
     printf '%s\\n' RESTIC_PASSWORD=made-up AWS_ACCESS_KEY_ID=made-up AWS_SECRET_ACCESS_KEY=made-up AWS_DEFAULT_REGION=us-east-1 >/root/restic.env"""
 STACK = {
     "services": {

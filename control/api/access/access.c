@@ -34,7 +34,7 @@ static bool refuse_stack_key(struct req *r)
 
 	if (streq(r->route->pattern, "/build"))
 		req_error(r, 403,
-		          "the key of stack %.64s cannot build, because builds share the manager's network and cache: "
+		          "the key of stack %.64s cannot build, because builds run on a manager: "
 		          "build the image elsewhere, push it to a registry, and deploy without --build",
 		          r->stack);
 	else

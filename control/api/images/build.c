@@ -9,6 +9,7 @@
 #include "control/agent/containers.h"
 #include "control/api/common/body.h"
 #include "control/api/common/buildkit.h"
+#include "control/api/images/build_limits.h"
 #include "control/api/images/images.h"
 #include "control/manager/admission/spec_faults.h"
 #include "control/model/container/container_values.h"
@@ -342,6 +343,7 @@ static int check(struct req *r, const struct str_list *tags, struct mesh_err *er
 void api_build(struct req *r)
 {
 	struct images_build spec = { 0 };
+	struct stack_build stack __attribute__((cleanup(build_limits_fini))) = { 0 };
 	struct mesh_err err = { 0 };
 	const char *file = req_query(r, "dockerfile");
 	CLEAN_FREE char *netns = NULL;
@@ -363,6 +365,8 @@ void api_build(struct req *r)
 		rc = add_hosts(r, &spec.args, &err);
 	if (!rc)
 		rc = take_network(r, &netns, &err);
+	if (!rc)
+		rc = build_limits_read(r, &stack, &err);
 	if (rc) {
 		req_fail(r, rc, &err);
 	} else {
@@ -386,7 +390,7 @@ void api_build(struct req *r)
 		spec.file = file && *file ? file : "Dockerfile";
 		b->images = api_images(r->api);
 		req_watch(r, on_client_gone, b);
-		images_build(b->images, &spec, on_line, on_built, b);
+		images_build_for_stack(b->images, &spec, stack.stack ? &stack : NULL, on_line, on_built, b);
 		free_secret(one);
 	}
 	strs_clear(&spec.args);

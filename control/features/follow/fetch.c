@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/follow/fetch.h"
 
+#include "base/spec/build_names.h"
 #include "base/text/base64.h"
 #include "control/features/follow/requests.h"
 #include "control/manager/admission/stack_owner.h"
@@ -288,6 +289,19 @@ static void keep_builds(struct md_follow_status *st, const struct follow_result 
 		strs_add_once(&st->built, r->built.v[i]);
 }
 
+/* A repository that an approved commit has built on stays allowed while pushes do without it. */
+static void keep_bases(struct md_follow_status *st, const char *stack, bool limited, const struct follow_result *r)
+{
+	CLEAN_STRS struct str_list before = st->bases;
+
+	st->bases = (struct str_list){ 0 };
+	for (size_t i = 0; i < r->bases.n && i < BASES_MAX; i++)
+		strs_add_once(&st->bases, r->bases.v[i]);
+	for (size_t i = 0; limited && i < before.n && st->bases.n < BASES_MAX; i++)
+		if (!build_name_may_use(stack, (const char *const *)st->bases.v, st->bases.n, before.v[i]))
+			strs_add(&st->bases, before.v[i]);
+}
+
 /* An approval ends when the branch moves on, so that a forced push cannot use it again. */
 static void settle_approval(struct md_follow_status *st, const char *commit)
 {
@@ -313,11 +327,10 @@ static void end_build(struct store_tx *tx, const struct md_follow *f, const stru
 
 	if (r->error)
 		return;
-	if (follow_has_limits(store_tx_base(tx)))
+	bool has_limits = follow_has_limits(store_tx_base(tx));
+	if (has_limits)
 		keep_builds(st, r);
-	strs_clear(&st->bases);
-	for (size_t i = 0; i < r->bases.n && i < BASES_MAX; i++)
-		strs_add_once(&st->bases, r->bases.v[i]);
+	keep_bases(st, f->stack, has_limits && !streq(st->approved, r->commit), r);
 }
 
 void follow_job_ended(struct store_tx *tx, const struct md_follow *f, const struct follow_result *r)

@@ -20,6 +20,7 @@
 #include "base/os/io.h"
 #include "base/os/sandbox_root.h"
 #include "control/helpers/build/devices.h"
+#include "control/helpers/build/network.h"
 #include "control/helpers/init/init.h"
 
 #define BUILDAH "/buildah"
@@ -62,10 +63,15 @@ static void must(bool done, const char *what)
 	_exit(FAILED);
 }
 
+static bool is_own(const char *network)
+{
+	return !strncmp(network, BUILD_OWN_NETWORK, strlen(BUILD_OWN_NETWORK));
+}
+
 /* With its isolation "chroot", buildah runs the steps in its own network namespace. */
 static void enter_network(const char *network)
 {
-	if (!strcmp(network, BUILD_HOST_NETWORK))
+	if (!strcmp(network, BUILD_HOST_NETWORK) || is_own(network))
 		return;
 	if (*network) {
 		int fd = open(network, O_RDONLY | O_CLOEXEC);
@@ -135,6 +141,23 @@ static void put_file(const char *path, const char *text)
 	must(f && fputs(text, f) >= 0 && !fflush(f), path);
 }
 
+/* The machine's name servers may be on its loopback. Its search domains and options stay. */
+static void use_relayed_name_servers(void)
+{
+	CLEAN_FILE FILE *from = fopen("/etc/resolv.conf", "re");
+	CLEAN_FILE FILE *to = fopen("run/resolv.conf", "wxe");
+	char line[1024];
+
+	must(to && fputs(NETWORK_NAME_SERVERS, to) >= 0, "resolv.conf");
+	while (from && fgets(line, sizeof(line), from))
+		if (!strstr(line, "nameserver"))
+			fputs(line, to);
+	(void)mknod("etc/resolv.conf", S_IFREG, 0); /* It exists if the machine has one. */
+	must(!fflush(to) && !fchmod(fileno(to), 0644) &&
+	             !mount("run/resolv.conf", "etc/resolv.conf", NULL, MS_BIND, NULL),
+	     "resolv.conf");
+}
+
 static void furnish(const struct request *r)
 {
 	must(sandbox_show_system() && sandbox_show_all(visible) && sandbox_show(r->program, BUILDAH, false),
@@ -144,6 +167,8 @@ static void furnish(const struct request *r)
 	make_dev();
 	make_proc_and_sys();
 	mount_new("tmpfs", "run", NO_PROGRAMS, "mode=0755");
+	if (is_own(r->network))
+		use_relayed_name_servers();
 	/* Where netavark is installed, Debian 12's buildah takes a lock there. It uses none of those networks. */
 	(void)mkdir("etc/containers", 0755);
 	mount_new("tmpfs", "etc/containers/networks", NO_PROGRAMS, "mode=0755");
@@ -214,6 +239,10 @@ int build_main(int argc, char **argv)
 	bool found = devices_find(&cgroup);
 	int status;
 
+	struct build_network network = { 0 };
+	if (is_own(r.network) && !network_open(&network, r.network + strlen(BUILD_OWN_NETWORK)))
+		return FAILED;
+
 	must(dup2(STDERR_FILENO, STDOUT_FILENO) >= 0 && !unshare(CLONE_NEWPID), "a PID namespace");
 	pid_t pid = fork();
 	must(pid >= 0, "fork");
@@ -222,6 +251,8 @@ int build_main(int argc, char **argv)
 
 	signal(SIGTERM, SIG_IGN); /* the child gets it too */
 	must(TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) == pid, "waitpid");
+	if (network.relay)
+		network_close(&network);
 	if (found)
 		devices_remove(&cgroup);
 	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);

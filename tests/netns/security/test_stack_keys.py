@@ -4,6 +4,8 @@
     client with the key of "staging"  -->  n1 (manager)  -->  n2 (worker), which runs the tasks
 """
 import json
+import subprocess
+import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -227,3 +229,94 @@ def test_a_push_that_asks_for_more_waits(team: Lab, tmp_path: Path) -> None:
     team.meshctl(1, "stack", "approve", commit[:12], "blog")
     push("deployed", secrets=["private"], volumes=["./data:/data"], environment={"A": "b"})
     assert "SecretName" in str(team.get(1, "/services/blog_web")["Spec"])
+
+
+@pytest.fixture(scope="module")
+def vault(team: Lab, tmp_path_factory: pytest.TempPathFactory) -> str:
+    """The id of the image that another stack has built. The image and a cache mount have the word HUSH."""
+    folder = tmp_path_factory.mktemp("vault")
+    (folder / "Dockerfile").write_text(f"FROM {IMAGE}\nRUN --mount=type=cache,target=/c echo HUSH | tee /word >/c/word\n")
+    text = json.dumps({"services": {"app": {"image": "app", "build": str(folder), "deploy": {"replicas": 0}}}})
+    team.meshctl(1, "stack", "deploy", "--build", "-c", "-", "vault", stdin=text)
+    return str(team.get(1, "/images/localhost/vault/app/json")["Id"])
+
+
+class Site:
+    """A followed stack that builds. Its first commit is approved."""
+
+    def __init__(self, lab: Lab, folder: Path, name: str):
+        self.lab, self.name, self.repo = lab, name, Repository(folder, name)
+        self.commit(f"FROM {IMAGE}")
+        lab.meshctl(1, "stack", "follow", str(self.repo.bare), "-c", "stack.yml", name)
+
+    def commit(self, dockerfile: str, **build: Any) -> None:
+        web = {"image": "site:1", "build": {"context": ".", **build}, "deploy": {"replicas": 0}}
+        self.last = self.repo.push({"stack.yml": json.dumps({"services": {"web": web}}), "Dockerfile": dockerfile + "\n"})
+
+    def log(self, state: str) -> str:
+        log = str(self.lab.meshctl(1, "stack", "following", "--log", self.name).stdout)
+        assert self.lab.get(1, f"/_mesh/follows/{self.name}")["Status"]["State"] == state, log
+        return log
+
+    def push(self, state: str, dockerfile: str, **build: Any) -> str:
+        self.commit(dockerfile, **build)
+        self.lab.meshctl(1, "stack", "follow", self.name, rc=None)
+        return self.log(state)
+
+    def approve(self) -> str:
+        self.lab.meshctl(1, "stack", "approve", self.last, self.name)
+        return self.log("deployed")
+
+
+def test_a_push_builds_on_no_other_image(team: Lab, vault: str, tmp_path: Path) -> None:
+    site = Site(team, tmp_path, "site")
+    for other in "localhost/vault/app", vault, vault[7:19], f"{IMAGE}@{vault}":
+        assert f"may begin to build on {other}" in site.push("waiting", f"FROM {other}")
+    site.push("waiting", f"FROM {IMAGE}\nCOPY --from=localhost/vault/app /word /")
+    assert "build.network" in site.push("waiting", f"FROM {IMAGE}", network="host")
+    assert "build (site:1)" in site.push("waiting", f"FROM {IMAGE}", tags=["site:1"])
+
+
+@pytest.mark.long
+def test_a_push_has_a_cache_of_its_own(team: Lab, vault: str, tmp_path: Path) -> None:
+    site, cached = Site(team, tmp_path, "cache"), f"FROM {IMAGE}\nRUN --mount=type=cache,target=/c"
+    assert "HUSH" not in site.push("deployed", f"{cached} cat /c/word; echo PUSHED >/c/mine")
+    assert "PUSHED" in site.push("deployed", f"{cached} cat /c/mine")
+    for other in "localhost/vault/app", vault[7:]:
+        assert "HUSH" not in site.push("failed", f"FROM {IMAGE}\nRUN --mount=type=bind,from={other},target=/m cat /m/word")
+
+    # An approved commit takes nothing from pushes, and what it has got stays.
+    site.push("waiting", f"{cached} cat /c/mine; true\nCOPY --from=localhost/vault/app /word /")
+    assert "PUSHED" not in site.approve()
+    site.push("deployed", f"FROM {IMAGE2}")
+    assert "HUSH" in site.push("deployed", "FROM localhost/vault/app\nRUN cat /word")
+
+
+@pytest.mark.long
+def test_a_push_builds_outside_the_leaders_network(team: Lab, tmp_path: Path) -> None:
+    def serve(where: int, address: str) -> str:
+        p = team.spawn(where, sys.executable, "-u", "-m", "http.server", "-d", str(tmp_path), "-b", address, "9100",
+                       stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+        assert "Serving" in p.stdout.readline()
+        return f"{address}:9100"
+
+    def reached(log: str) -> set[str]:
+        return {line.split()[1] for line in log.splitlines() if line.startswith("reached ")}
+
+    team.meshctl(1, "network", "create", "-d", "overlay", "inner")
+    task, = team.create("--name", "inner", "--network", "inner", "--constraint", "node.hostname==n1", IMAGE)
+    inner = task["NetworksAttachments"][0]["Addresses"][0].split("/")[0] + ":8000"
+    team.wait_serving("inner")
+    outside, loopback = serve(0, team.client_addr), serve(1, "127.0.0.1")
+    relay = "$(grep -q tap0 /proc/net/dev && echo 192.88.99.2:9100)"  # slirp4netns can lead this address to the loopback.
+    text = (f"FROM {IMAGE}\nRUN for to in {outside} {loopback} {relay} {inner}; do timeout 5 wget -q -O /dev/null http://$to/ && echo reached $to; done; "
+            "grep CapBnd /proc/self/status")
+
+    site = Site(team, tmp_path, "net")
+    log = site.push("deployed", text)
+    assert reached(log) == {outside}
+    assert not int(log.split("CapBnd:")[1].split()[0], 16) & 1 << 13, "CAP_NET_RAW"
+
+    site.push("waiting", text, network="host")
+    site.approve()
+    assert reached(site.push("deployed", text + "; true", network="host")) == {outside, loopback, inner}
