@@ -259,7 +259,8 @@ static bool has_digest(const struct image *i, const char *normalized)
 	for (size_t k = 0; at && k < i->digests.n; k++) {
 		const char *mine = strchr(i->digests.v[k], '@');
 		size_t repo = mine ? (size_t)(mine - i->digests.v[k]) : 0;
-		if (mine && streq(mine, at) && strncmp(i->digests.v[k], normalized, repo) == 0)
+		if (mine && streq(mine, at) && strncmp(i->digests.v[k], normalized, repo) == 0 &&
+		    strchr(":@", normalized[repo]))
 			return true;
 	}
 	return at && streq(at + 1, i->id);

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/api/common/stack_key.h"
 
+#include "control/agent/agent.h"
 #include "control/api/access/stack_routes.h"
 #include "control/api/common/handler.h"
+#include "control/image/images.h"
 #include "control/manager/admission/stack_owner.h"
 #include "control/manager/store/kept_tasks.h"
 #include "control/model/objects/service.h"
@@ -21,7 +23,6 @@ static enum stack_access access_of(const struct req *r)
 	return stack_access_of(r->route->method, r->route->pattern);
 }
 
-/* Nobody can guess a whole id, and the key learns only those of its own images. */
 static bool is_image_id(const char *image)
 {
 	if (!starts_with(image, "sha256:"))
@@ -29,6 +30,38 @@ static bool is_image_id(const char *image)
 
 	const char *digits = image + strlen("sha256:");
 	return strspn(digits, "0123456789abcdef") == IMAGE_ID_DIGITS && !digits[IMAGE_ID_DIGITS];
+}
+
+static const struct image *find_image(struct api *api, const char *id)
+{
+	struct agent *agent = api_agent(api);
+	return agent ? images_find(agent_images(agent), id) : NULL;
+}
+
+static enum stack_pin find_pin(void *api, const char *image)
+{
+	const char *at = strchr(image, '@');
+	const struct image *i = at && is_image_id(at + 1) ? find_image(api, at + 1) : NULL;
+	if (!i)
+		return STACK_PIN_UNKNOWN;
+
+	for (size_t k = 0; k < i->tags.n; k++)
+		if (stack_same_repository(i->tags.v[k], image))
+			return STACK_PIN_NAMED;
+	return i->spare_of && stack_same_repository(i->spare_of, image) ? STACK_PIN_NAMED : STACK_PIN_FOREIGN;
+}
+
+static bool has_image(const struct req *r, const struct store *s, const char *name)
+{
+	if (!is_image_id(name))
+		return stack_has_repository(s, r->stack, name) &&
+		       stack_may_pin(s, r->stack, NULL, name, find_pin(r->api, name));
+
+	const struct image *i = find_image(r->api, name);
+	for (size_t k = 0; i && k < i->tags.n; k++)
+		if (stack_has_repository(s, r->stack, i->tags.v[k]))
+			return true;
+	return stack_has_digest(s, r->stack, name);
 }
 
 static int check_path(const struct req *r, struct mesh_err *err)
@@ -41,9 +74,8 @@ static int check_path(const struct req *r, struct mesh_err *err)
 	enum stack_access access = access_of(r);
 	if (access == STACK_NAMED && !streq(name, r->stack))
 		return mesh_fail(err, MESH_E_FORBIDDEN, "this key is for stack %s, and not for %.80s", r->stack, name);
-	if (access == STACK_IMAGE && !is_image_id(name) && !stack_has_repository(s, r->stack, name))
-		return mesh_fail(err, MESH_E_FORBIDDEN, "stack %s has no image of the repository of %.200s", r->stack,
-		                 name);
+	if (access == STACK_IMAGE && !has_image(r, s, name))
+		return mesh_fail(err, MESH_E_FORBIDDEN, "image %.200s is in no repository of stack %s", name, r->stack);
 	return 0;
 }
 
@@ -139,6 +171,6 @@ bool stack_key_sees(const struct req *r, enum store_kind k, const void *obj)
 
 const struct stack_limit *stack_key_limit(const struct req *r, struct stack_limit *room)
 {
-	*room = (struct stack_limit){ .stack = r->stack, .before = r->store };
+	*room = (struct stack_limit){ .stack = r->stack, .before = r->store, .find_pin = find_pin, .arg = r->api };
 	return r->stack ? room : NULL;
 }

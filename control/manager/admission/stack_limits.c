@@ -20,6 +20,7 @@ struct check {
 	const struct store *before, *draft;
 	const struct md_service_spec *old, *spec; /* An absent one is empty here. */
 	struct str_list fields;                   /* These are refused. */
+	const struct stack_limit *limit;
 };
 
 static void refuse(struct check *c, const char *field, const char *value)
@@ -232,11 +233,16 @@ static void check_hostname(struct check *c)
 			refuse(c, FIELDS_CONTAINER ".Hostname", name);
 }
 
-/* With another repository, the service could run an image that a node has pulled or built for another stack. */
+/* With another repository or with an id, the service could run an image that a node has pulled or built for another stack. */
 static void check_image(struct check *c)
 {
 	const char *image = container_of(c->spec)->image;
-	if (image && !streq(image, container_of(c->old)->image) && !stack_has_repository(c->before, c->stack, image))
+	if (!image || streq(image, container_of(c->old)->image))
+		return;
+
+	enum stack_pin pin = c->limit->find_pin ? c->limit->find_pin(c->limit->arg, image) : STACK_PIN_UNKNOWN;
+	if (!stack_has_repository(c->before, c->stack, image) ||
+	    !stack_may_pin(c->before, c->stack, c->spec->name, image, pin))
 		refuse(c, FIELDS_CONTAINER ".Image", image);
 }
 
@@ -290,7 +296,7 @@ int stack_limit_service(const struct stack_limit *limit, const struct store *s, 
 	if (!limit)
 		return 0;
 
-	struct check c = { limit->stack, limit->before, s, old ?: &none, spec ?: &none };
+	struct check c = { limit->stack, limit->before, s, old ?: &none, spec ?: &none, .limit = limit };
 	const char *name = spec ? spec->name : c.old->name;
 	if (has_long_list(c.spec))
 		return mesh_fail(

@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "control/manager/store/store.h"
+#include "control/manager/admission/stack_images.h"
 
 struct md_secret_spec;
 
@@ -17,6 +17,9 @@ struct stack_limit {
 	/* The store without the request's changes, so that two new services cannot vouch for each other. */
 	const struct store *before;
 	struct str_list *refusals; /* It gets a text for each field that is refused. It may be NULL. */
+	/* It looks at the manager's images. It is NULL for the later steps of a release, which was admitted as a whole. */
+	enum stack_pin (*find_pin)(void *arg, const char *image);
+	void *arg;
 };
 
 /* s may be a draft with the request's other changes. old is NULL for a new service, and spec for one that is removed. */

@@ -152,6 +152,13 @@ static char *repository_of(const char *image)
 	return xstrdup(full);
 }
 
+bool stack_same_repository(const char *a, const char *b)
+{
+	CLEAN_FREE char *x = repository_of(a);
+	CLEAN_FREE char *y = repository_of(b);
+	return streq(x, y);
+}
+
 static bool runs_from(const struct md_service_spec *spec, const char *repository)
 {
 	CLEAN_FREE char *its = spec ? repository_of(container_of(&spec->task)->image) : NULL;

@@ -19,6 +19,8 @@ bool stack_owns_network(const struct store *s, const char *stack, const char *id
 bool stack_owns_mount(const struct store *s, const char *stack, const struct md_mount *m);
 /* Does the stack have a volume or folder of this name? */
 bool stack_uses_volume(const struct store *s, const char *stack, const char *name);
+/* Are both images of one repository? One that is named by its id stands for itself. */
+bool stack_same_repository(const char *a, const char *b);
 /* Is the path in the stack's directory on the nodes (SHIPPED_ROOT)? */
 bool stack_root_has(const char *stack, const char *path);
 /*

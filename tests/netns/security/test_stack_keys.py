@@ -320,3 +320,21 @@ def test_a_push_builds_outside_the_leaders_network(team: Lab, tmp_path: Path) ->
     site.push("waiting", text, network="host")
     site.approve()
     assert reached(site.push("deployed", text + "; true", network="host")) == {outside, loopback, inner}
+
+
+def test_a_key_runs_no_other_image_by_its_id(team: Lab, vault: str) -> None:
+    def update(image: str, rc: int) -> str:
+        return ci(team, MESHCTL, "service", "update", "--detach", "--image", image, "staging_ids", rc=rc)
+
+    ci(team, MESHCTL, "service", "create", "-d", "--name", "staging_ids", "--label", "com.docker.stack.namespace=staging", "--replicas", "0", IMAGE)
+    loaded = team.docker(1, "import", "-", "loaded:1", stdin="\0" * 1024).stdout.strip()
+    for other in vault, loaded:
+        for name in IMAGE, "localhost/staging/app":
+            assert "ContainerSpec.Image" in update(f"{name}@{other}", 1)
+        for name in other, f"{IMAGE}@{other}":
+            assert "in no repository" in ci(team, MESHCTL, "image", "inspect", name, rc=1)
+
+    own = team.get(1, f"/images/{IMAGE2}/json")["Id"]
+    ci(team, MESHCTL, "image", "inspect", own)
+    update(f"{IMAGE2}@{own}", 0)
+    ci(team, MESHCTL, "service", "rm", "staging_ids")

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Takes a release: one list of steps for the networks, secrets, configs and services of a stack. */
+#include "control/api/common/stack_key.h"
 #include "control/features/releases/api/handlers.h"
 
 #include "base/spec/label_places.h"
@@ -602,9 +603,9 @@ static int build(struct req *r, struct store_tx *tx, struct mesh_err *err)
 
 	struct store *draft = store_draft_new(r->store);
 	struct store_tx *dry_tx = req_flag(r, "dry-run") ? store_tx_new(r->store, store_tx_now(tx)) : NULL;
-	struct stack_limit limit = { .stack = r->stack, .before = r->store };
+	struct stack_limit limit;
 	const struct stage st = {
-		.a.limit = r->stack ? &limit : NULL,
+		.a.limit = stack_key_limit(r, &limit),
 		.a.user = author_of(r),
 		.a.store = draft,
 		.a.tx = dry_tx ?: tx,

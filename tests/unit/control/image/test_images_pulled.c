@@ -148,6 +148,8 @@ static void a_registry_gives_images_to_those_who_may(void **state)
 	waitpid(f->registry, NULL, 0);
 	f->registry = 0;
 	assert_ptr_equal(images_find(f->im, pinned), img);
+	CLEAN_FREE char *longer = xasprintf("127.0.0.1:%d/demo/app-staging%s", f->port, strchr(pinned, '@'));
+	assert_null(images_find(f->im, longer));
 	images_pull(f->im, pinned, NULL, NULL, false, NULL, on_done, f);
 	wait_done(f);
 	assert_int_equal(f->code, 0);

@@ -487,6 +487,25 @@ static void the_builds_of_another_stack_never_become_its_own(void **)
 	expect_refusal(update(KEY, "shop_web", CONTAINER("'Image':'localhost/shop_x/web:2'"), ""), "Image", "a tag");
 }
 
+#define ZEROS "000000000000000000000000000000000000000000000000000000000000000"
+#define PINNED(name, digit) CONTAINER("'Image':'" name "@sha256:" ZEROS digit "'")
+
+/* This manager has none of these images. */
+static void the_id_of_another_stacks_build_is_refused(void **)
+{
+	assert_int_equal(update("", "shop_x_web", PINNED("localhost/shop_x/web:1", "1"), ""), 200);
+	assert_int_equal(update("", "shop_x_web", PINNED("shop_x-web:latest", "2"), ""), 200);
+	assert_int_equal(update("", "shop_x_web", PINNED("registry.test/x:1", "3"), ""), 200);
+	expect_refusal(update(KEY, "shop_web", PINNED("shop:2", "1"), ""), "Image", "an earlier build");
+	expect_refusal(update(KEY, "shop_web", PINNED("shop:2", "2"), ""), "Image", "a build without a name");
+	expect_refusal(update(KEY, "shop_web", PINNED("localhost/shop/web:1", "4"), ""), "Image", "an unknown build");
+	assert_int_equal(update(KEY, "shop_web", PINNED("shop:2", "3"), ""), 200); /* a copy in its own repository */
+
+	assert_int_equal(update("", "shop_web", PINNED("localhost/shop/web:1", "4"), ""), 200);
+	assert_int_equal(update("", "shop_web", PINNED("localhost/shop/web:1", "5"), ""), 200);
+	assert_int_equal(update(KEY, "shop_web", "{}", "&rollback=previous"), 200);
+}
+
 #define RELEASES "/_mesh/stacks/shop/releases"
 
 static int release_warned(const char *headers, const char *commit, char letter)
@@ -580,6 +599,7 @@ int main(void)
 		STACKS(objects_are_judged_by_what_is_stored),
 		STACKS(a_release_has_the_same_limits),
 		STACKS(the_builds_of_another_stack_never_become_its_own),
+		STACKS(the_id_of_another_stacks_build_is_refused),
 		STACKS(a_key_hides_no_warning),
 		STACKS(a_key_cannot_pass_for_an_administrator),
 		STACKS(a_key_runs_only_what_it_may_enter),

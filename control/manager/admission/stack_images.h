@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: decides which digests a stack may pin. A node finds an image by its id under any name, so the repository in
+ *       "shop:2@sha256:..." does not show whose image it is. Pure.
+ */
+#pragma once
+
+#include "control/manager/store/store.h"
+
+/* The manager's own images say this of a name with a digest. */
+enum stack_pin {
+	STACK_PIN_UNKNOWN, /* None has this id. It may be a registry's digest. */
+	STACK_PIN_NAMED,   /* The image with this id has a name in that repository. */
+	STACK_PIN_FOREIGN, /* It has no such name. */
+};
+
+/* Has a service of the stack, an earlier spec of one, or a kept release this digest or id? */
+bool stack_has_digest(const struct store *s, const char *stack, const char *digest);
+/* service is the name of the service that gets the image, or NULL. An image without a digest needs no check. */
+bool stack_may_pin(const struct store *s, const char *stack, const char *service, const char *image,
+                   enum stack_pin pin);
