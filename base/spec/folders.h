@@ -9,6 +9,11 @@
 #define FOLDER_LABEL "mesh.backup."
 /* With this value backups have the mount, and it binds no task unless another service writes it. */
 #define FOLDER_READ_ONLY "read-only"
+/*
+ * The target of a bind mount follows. A deploy gives this label of a service the mount's source if the file has it as a
+ * relative path. Nodes of 0.5.0 refuse unknown labels that begin with "mesh.".
+ */
+#define FOLDER_RELATIVE_LABEL "meshctl.relative."
 /* This label of a service has the paths that a restore has not brought back. No task starts while it is set. */
 #define FOLDER_LACKS_LABEL "mesh.restore.lacks"
 

@@ -4,6 +4,7 @@
 
 #include "base/core/mem.h"
 #include "base/spec/folders.h"
+#include "base/spec/shipped.h"
 #include "base/text/path.h"
 #include "cli/compose/translate.h"
 #include "cli/core/api.h"
@@ -308,6 +309,20 @@ static void label_mount(struct plan *p, const json_t *answers, const char *name,
 		        name, cv_at(mount, "source"), key);
 }
 
+/* A stack's key may use such a path, unlike an absolute one. The daemon knows the stack's directory without a label. */
+static void label_relative(struct plan *p, struct cv *service, struct cv *mount)
+{
+	struct arena *a = &p->c->arena;
+	const char *source = cv_at(mount, "source");
+	if (!default_backup(p, service, mount) || !is_exclusive(p, mount) || !plan_keeps_folders(p))
+		return;
+	if (path_below(source, arena_printf(a, SHIPPED_ROOT, p->stack)))
+		return;
+
+	const char *key = arena_printf(a, FOLDER_RELATIVE_LABEL "%s", cv_at(mount, "target"));
+	cv_set(a, cv_member(a, cv_member(a, service, "deploy"), "labels"), key, cv_str(a, source, mount));
+}
+
 void translate_folders(struct plan *p)
 {
 	JSON_CLEAN answers = ask_cluster(p);
@@ -317,6 +332,8 @@ void translate_folders(struct plan *p)
 			place_mount(p, answers, service->key, it->v);
 
 	CV_EACH(services_of(p), service)
-		CV_EACH(cv_get(service->v, "volumes"), it)
+		CV_EACH(cv_get(service->v, "volumes"), it) {
 			label_mount(p, answers, service->key, service->v, it->v);
+			label_relative(p, service->v, it->v);
+		}
 }

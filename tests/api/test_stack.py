@@ -204,6 +204,7 @@ def test_a_rich_file_gives_what_docker_gives(lab, stack, tmp_path):
     (tmp_path / "x").mkdir()
     theirs, ours = through_both(lab, stack, RICH)
     assert ours[0]["st_web"]["Labels"].pop("mesh.backup./x") == "read-only"
+    assert ours[0]["st_web"]["Labels"].pop("meshctl.relative./x") == str(tmp_path / "x")
     assert ours == theirs
 
 

@@ -201,7 +201,7 @@ static bool is_inherited(const char *key)
 	for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
 		if (streq(key, keys[i]))
 			return true;
-	return starts_with(key, FOLDER_LABEL "/");
+	return starts_with(key, FOLDER_LABEL "/") || starts_with(key, FOLDER_RELATIVE_LABEL);
 }
 
 /* Proxies such as Traefik find their servers by the labels of containers. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/admission/admission.h"
 
+#include "base/spec/folders.h"
 #include "base/core/mem.h"
 #include "control/manager/admission/aliases.h"
 #include "control/manager/admission/checks.h"
@@ -156,13 +157,26 @@ static bool is_job(const struct md_service *sv)
 	return mode == MD_MODE_REPLICATED_JOB || mode == MD_MODE_GLOBAL_JOB;
 }
 
+/* Has b each label of a, apart from those that tell relative paths? */
+static bool has_labels_of(const struct str_map *a, const struct str_map *b)
+{
+	LIST_EACH(a, const struct str_pair, label) {
+		const char *value = smap_get(b, label->key);
+		if (!starts_with(label->key, FOLDER_RELATIVE_LABEL) && (!value || !streq(value, label->value)))
+			return false;
+	}
+	return true;
+}
+
 /* A job's spec has changed: it runs again. One with mesh.cron does so at its time, or at once with --force. */
 static void changed_job(struct md_service *sv, const struct md_service_spec *old, int64_t now)
 {
 	bool timed = smap_get(&sv->spec.labels, MD_LABEL_CRON) && smap_get(&old->labels, MD_LABEL_CRON);
+	bool same_labels =
+		has_labels_of(&sv->spec.labels, &old->labels) && has_labels_of(&old->labels, &sv->spec.labels);
 	struct md_service_spec relabelled = *old;
 	relabelled.labels = sv->spec.labels;
-	if (!is_job(sv) || md_same_but_credentials(&sv->spec, timed ? &relabelled : old))
+	if (!is_job(sv) || md_same_but_credentials(&sv->spec, timed || same_labels ? &relabelled : old))
 		return;
 	md_job_renew(sv, sv->job_status ? sv->job_status->iteration.index + 1 : 0, now,
 	             sv->spec.task.force_update != old->task.force_update);

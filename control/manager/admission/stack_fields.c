@@ -117,7 +117,7 @@ static const struct {
 	  "mesh.http.* mesh.allow.from mesh.allow.to mesh.egress mesh.bandwidth.in mesh.bandwidth.out "
 	  "mesh.publish.return mesh.publish.local mesh.publish.sources mesh.publish.addresses mesh.publish.ports "
 	  "mesh.strategy mesh.replace.after mesh.stateful mesh.stateful.group mesh.stateful.ports" },
-	{ LABEL_SERVICE, FIELD_FROZEN, MD_ONE_OFF_PREFIX "*" },
+	{ LABEL_SERVICE, FIELD_FROZEN, MD_ONE_OFF_PREFIX "* " FOLDER_RELATIVE_LABEL "/*" },
 	{ LABEL_CONTAINER, FIELD_FREE, "org.opencontainers.* " SHIPPED_LABEL "*" },
 	{ LABEL_CONTAINER, FIELD_OWN, MD_LABEL_STACK },
 	{ LABEL_CONTAINER, FIELD_PRIVILEGE, "mesh.devices" },

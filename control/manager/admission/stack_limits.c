@@ -90,7 +90,7 @@ static bool pod_has_privilege(const struct check *c)
 	return false;
 }
 
-/* Outside the stack's directory, this label tells a folder from a path of the node. */
+/* Outside the stack's directory, an administrator decides what backups have. */
 static bool labels_outer_path(const struct check *c, const char *target)
 {
 	LIST_EACH(&container_of(c->spec)->mounts, const struct md_mount, m)

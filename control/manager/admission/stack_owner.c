@@ -228,9 +228,10 @@ static bool is_folder(const struct str_map *labels, const struct md_mount *m)
 	if (stack_root_has(smap_get(labels, MD_LABEL_STACK) ?: "", m->source))
 		return true;
 
-	CLEAN_FREE char *key = xasprintf(FOLDER_LABEL "%s", m->target);
+	CLEAN_FREE char *key = xasprintf(FOLDER_RELATIVE_LABEL "%s", m->target);
 	CLEAN_FREE char *clean = path_clean(m->source);
-	return folder_label_saves(smap_get(labels, key)) && !md_source_is_system(clean);
+	const char *relative = smap_get(labels, key);
+	return relative && path_same(relative, m->source) && !md_source_is_system(clean);
 }
 
 /* A task can replace what is inside its folder by a symbolic link, which the node follows for the inner mount. */

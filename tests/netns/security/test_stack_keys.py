@@ -338,3 +338,18 @@ def test_a_key_runs_no_other_image_by_its_id(team: Lab, vault: str) -> None:
     ci(team, MESHCTL, "image", "inspect", own)
     update(f"{IMAGE2}@{own}", 0)
     ci(team, MESHCTL, "service", "rm", "staging_ids")
+
+
+def test_only_a_relative_path_is_a_folder(team: Lab, tmp_path: Path) -> None:
+    def change(service: str, rc: int) -> str:
+        return ci(team, MESHCTL, "service", "update", "--detach", "--env-add", "A=b", f"staging_{service}", rc=rc)
+
+    idle = {"replicas": 0, "labels": {"mesh.backup./data": "true"}}
+    services = {name: {"image": IMAGE, "volumes": [f"{source}:/data"], "deploy": idle} for name, source in (("near", "./data"), ("far", "/srv/other"))}
+    (tmp_path / "stack.yml").write_text(json.dumps({"services": services}))
+    team.meshctl(1, "stack", "deploy", "-c", str(tmp_path / "stack.yml"), "staging")
+    assert "Mounts (/srv/other)" in change("far", 1)
+    change("near", 0)
+    team.meshctl(1, "service", "update", "-d", "--mount-add", "type=bind,source=/srv/third,target=/data", "staging_near")
+    assert "Mounts (/srv/third)" in ci(team, MESHCTL, "stack", "run", "staging", "near", rc=125)
+    team.meshctl(1, "service", "rm", "staging_near", "staging_far")

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What the key of a stack may change, and that somebody has decided it for each field, label and route. */
+#include "base/spec/folders.h"
 #include "base/spec/warning_keys.h"
 #include "control/api/access/access.h"
 #include "control/api/access/stack_routes.h"
@@ -427,6 +428,20 @@ static void a_privilege_freezes_the_whole_service(void **)
 	assert_int_equal(update(KEY, "shop_agent", "{}", ""), 200);
 }
 
+static void the_label_of_a_relative_path_runs_no_job_again(void **)
+{
+	json_auto_t *spec = spec_of("shop", "shop_seed", BIND("/p/data"));
+	json_object_set_new(spec, "Mode", parse("{'ReplicatedJob':{}}"));
+	assert_int_equal(post("", "/services/create", spec), 201);
+	json_auto_t *before = get("/services/shop_seed");
+
+	expect_refusal(update(KEY, "shop_seed", LABEL(FOLDER_RELATIVE_LABEL "/m", "/p/data"), ""), "/p/data",
+	               "the label");
+	assert_int_equal(update("", "shop_seed", LABEL(FOLDER_RELATIVE_LABEL "/m", "/p/data"), ""), 200);
+	json_auto_t *after = get("/services/shop_seed");
+	assert_true(json_equal(at(before, "JobStatus"), at(after, "JobStatus")));
+}
+
 static void objects_are_judged_by_what_is_stored(void **)
 {
 	static const char *const lists[] = { "/services", "/secrets", "/networks" };
@@ -596,6 +611,7 @@ int main(void)
 		STACKS(what_a_service_may_have),
 		STACKS(what_an_administrator_gave_stays),
 		STACKS(a_privilege_freezes_the_whole_service),
+		STACKS(the_label_of_a_relative_path_runs_no_job_again),
 		STACKS(objects_are_judged_by_what_is_stored),
 		STACKS(a_release_has_the_same_limits),
 		STACKS(the_builds_of_another_stack_never_become_its_own),
