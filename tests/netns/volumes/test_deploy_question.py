@@ -146,12 +146,14 @@ def test_a_relative_folder_belongs_to_one_stack(site: Site) -> None:
     assert site.sh("db", "cat /d/rows") == ["one"]
 
 
-def test_stacks_share_code_and_settings_without_ro(site: Site) -> None:
+def test_stacks_share_unwritten_files_only_with_ro(site: Site) -> None:
     check_out(site, "untidy", "1")
     site.on_node(2, site.folder / "untidy/web.conf").write_text("conf")
     web = service("./src:/d", "./web.conf:/web.conf", placement=ON_N2)
     deploy(site, "untidy", web, name="first")
-    deploy(site, "untidy", web)
+    said = deploy(site, "untidy", web, rc=1)
+    assert said.count("belongs to stack first") == 2 and ":ro" in said
+    deploy(site, "untidy", service("./src:/d:ro", "./web.conf:/web.conf:ro", placement=ON_N2))
     assert site.sh("db", "cat /d/main /web.conf") == ["1conf"]
 
 

@@ -356,32 +356,10 @@ static bool is_written_by_own_stack(const struct store *s, const struct deploy_m
 	return false;
 }
 
-/* A task that is still starting may have filled the folder before its node watches it. */
-static bool was_found_empty(const struct store *s, const struct md_service *svc, const char *path)
-{
-	struct store_list tasks = store_tasks_of_service(s, svc->meta.id);
-	for (size_t i = 0; i < tasks.n; i++) {
-		const struct md_task *t = tasks.v[i];
-		if (strs_has(&t->status.folders, path))
-			return true;
-	}
-	return false;
-}
-
-/* A path that has had files from the start has code or settings. An absent or empty one is meant for data. */
-static bool is_for_data(const struct sight *x, const struct md_service *svc, const char *path)
-{
-	if (was_found_empty(x->s, svc, path))
-		return true;
-	if (x->disks)
-		return !files_at(x, path, NULL).hostname;
-
-	CLEAN_FREE char *name = folder_name(path);
-	const struct md_volume *v = store_by_name(x->s, STORE_VOLUME, name);
-	return !v || !copies_of(x, v).has_files;
-}
-
-/* The specs count here, because a service has no record before one of its tasks has come up. */
+/*
+ * The specs count here, because a service has no record before one of its tasks has come up. Files do not show that a
+ * path has only code, since a data folder may come with some.
+ */
 static char *refuse_unwritten_folder(const struct sight *x, const struct deploy_mount *m)
 {
 	if (is_written_by_own_stack(x->s, m))
@@ -402,7 +380,7 @@ static char *refuse_unwritten_folder(const struct sight *x, const struct deploy_
 		const struct md_volume_user owner = { .service = svc->spec.name,
 			                              .stack = (char *)stack,
 			                              .target = theirs->target };
-		if ((m->exclusive || is_known_as_relative(x->s, &owner)) && is_for_data(x, svc, path))
+		if (m->exclusive || is_known_as_relative(x->s, &owner))
 			return refusal_of_other_stack(&owner, &(struct source_state){ path, .size = -1 }, x->now);
 	}
 	return NULL;

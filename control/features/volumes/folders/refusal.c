@@ -80,6 +80,7 @@ char *refusal_of_other_stack(const struct md_volume_user *owner, const struct so
 	put_state(&b, folder, now);
 	buf_printf(&b, " is for the data of service %s, and belongs to stack %s", owner->service, owner->stack);
 	buf_puts(&b, ". To give this stack data of its own: deploy it from another directory");
+	buf_puts(&b, ". To only read the files: mount them :ro");
 	buf_puts(&b, ". To share the data: write the absolute path into the file, and deploy with meshctl");
 	buf_printf(&b, ". To rename the stack, first: meshctl stack rm %s", owner->stack);
 	return xstrdup(buf_str(&b));

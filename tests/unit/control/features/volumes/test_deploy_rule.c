@@ -467,8 +467,6 @@ static void a_relative_folder_with_data_belongs_to_one_stack(void **)
 	struct deploy_mount staging = mount_of("staging", "staging_db", "/p/data");
 	struct world w;
 	db_with_folder(&w, false);
-	assert_string_equal(deploy_as(&w, staging, &files, &nothing), "found");
-
 	lists(&w, "/p/data", (struct wire_volume){ .size = 1, .written = true });
 	assert_string_equal(deploy_as(&w, staging, &files, &nothing), "stop");
 	assert_says(refusal, "belongs to stack shop");
@@ -483,7 +481,7 @@ static void a_relative_folder_with_data_belongs_to_one_stack(void **)
 	world_close(&w);
 }
 
-static void an_empty_relative_folder_belongs_to_one_stack(void **)
+static void an_unwritten_relative_folder_belongs_to_one_stack(void **)
 {
 	struct deploy_mount staging = mount_of("staging", "staging_db", "/p/data");
 	struct world w;
@@ -497,10 +495,8 @@ static void an_empty_relative_folder_belongs_to_one_stack(void **)
 	reader.read_only = true;
 	assert_string_equal(deploy_as(&w, reader, &nothing, &nothing), "as given");
 
-	/* Files are code or settings, unless a task has found the folder empty. */
+	/* A data folder may come with files. */
 	run(&w);
-	assert_string_equal(deploy_as(&w, staging, &files, &nothing), "found");
-	says_empty(&w, 1, "/p/data");
 	assert_string_equal(deploy_as(&w, staging, &files, &nothing), "stop");
 	world_close(&w);
 }
@@ -644,7 +640,7 @@ int main(void)
 		cmocka_unit_test(only_a_release_has_had_its_folders_compared),
 		cmocka_unit_test(a_volume_that_the_image_declares_is_a_last_source),
 		cmocka_unit_test(a_relative_folder_with_data_belongs_to_one_stack),
-		cmocka_unit_test(an_empty_relative_folder_belongs_to_one_stack),
+		cmocka_unit_test(an_unwritten_relative_folder_belongs_to_one_stack),
 		cmocka_unit_test(stacks_that_share_an_empty_folder_go_on),
 		cmocka_unit_test(dockers_client_gives_a_relative_folder_no_second_writer),
 		cmocka_unit_test(stacks_that_share_a_folder_go_on_until_one_is_removed),
