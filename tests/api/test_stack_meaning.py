@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A file without version 3 means what it means in Compose, a stack that runs is asked first, and it remembers its inputs."""
 import json
+import os
+import signal
 import subprocess
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -145,6 +147,25 @@ def test_a_restart_is_not_the_programs_own_end(project: Project) -> None:
         wait_for(lambda: [t for t in lab.running(f"st_{name}") if t["ID"] != task["ID"]], 20, "the next task")
         assert lab.get(1, f"/tasks/{task['ID']}")["Status"]["Err"] == "a user has stopped its container"
     assert len(lab.tasks("st_seed")) == 1
+
+
+def test_a_shutdown_is_not_the_programs_own_end(project: Project) -> None:
+    """An init system ends with SIGTERM for each process, so also for a task's shim."""
+    lab, script = project.lab, "trap 'exit 0' TERM; touch /up; while :; do sleep 1 & wait; done"
+    write(project.folder, {"compose.yaml": json.dumps({"services": {name: {"image": IMAGE, "entrypoint": ["sh", "-c", script]} for name in ("a", "b")}})})
+    project.deploy("--detach")
+
+    old = {name: lab.wait_running(f"st_{name}", 1)[0] for name in ("a", "b")}
+    for name, task in old.items():
+        lab.exec(task, "sh", "-c", "until test -e /up; do sleep 0.05; done")
+        program = task["Status"]["ContainerStatus"]["PID"]
+        shim = int(Path(f"/proc/{program}/stat").read_text().rpartition(")")[2].split()[1])
+        assert Path(f"/proc/{shim}/comm").read_text() == "mesh-shim\n"
+        for pid in [shim, program] if name == "a" else [program]:
+            os.kill(pid, signal.SIGTERM)
+    wait_for(lambda: [t["Status"]["State"] for t in lab.tasks("st_b")] == ["complete"], what="an end as in Compose")
+    wait_for(lambda: [t for t in lab.running("st_a") if t["ID"] != old["a"]["ID"]], 20, "the next task")
+    assert "SIGTERM" in lab.get(1, f"/tasks/{old['a']['ID']}")["Status"]["Err"]
 
 
 def test_a_followed_stack_is_asked_too(project: Project) -> None:

@@ -71,11 +71,11 @@ static void creation_done(struct atask *t)
 	shim_make_room(t);
 }
 
-/* Under on-failure, a program that a user has stopped must not count as finished, or nothing would replace its task. */
-static bool is_cut_off(const struct atask *t)
+/* Under on-failure, a program that was stopped must not count as finished, or nothing would replace its task. */
+static bool needs_failure(const struct atask *t)
 {
 	const struct md_restart_policy *p = t->rec.task.spec.restart;
-	if (!t->rec.stopped || t->sm.standalone || t->sm.job)
+	if (t->sm.standalone || t->sm.job)
 		return false;
 	return p && p->condition == MD_RESTART_ON_FAILURE;
 }
@@ -111,9 +111,10 @@ static void shim_exit(struct atask *t, const char *line, enum cause cause)
 		agent_emit(t, "stop", NULL, NULL);
 
 	struct tk_event e = { .kind = TK_EXIT, .code = code, .oom = oom > 0, .cause = cause, .text = line + used };
-	if (!code && is_cut_off(t)) {
+	if (!code && needs_failure(t) && (t->rec.stopped || streq(e.text, SHIM_TERMINATED))) {
 		e.code = -1;
-		e.text = "a user has stopped its container";
+		e.text = t->rec.stopped ? "a user has stopped its container"
+		                        : "its processes got SIGTERM, as at a shutdown";
 	}
 	atask_event(t, &e);
 }

@@ -23,6 +23,7 @@
 #include "control/helpers/shim/monitor.h"
 
 #define N_CONN 4
+#define TERM_SPARE_MS 60000 /* Another init system waits its own time, and not the grace period. */
 #define DRAIN_MS 1000
 #define LINGER_LOOK_MS 100
 #define LINGER_CALM_MS 1000   /* after the last connection: its reset may still be on the way */
@@ -45,6 +46,7 @@ static struct {
 	int64_t start_ns, end_ns;
 	bool released;
 	int64_t kill_at_ms;            /* set by systemd's last SIGTERM; monotonic */
+	int64_t term_until_ms;         /* An end before this time follows a SIGTERM; monotonic. */
 	char last[SHIM_LINE_MAX + 64]; /* last line sent */
 } g;
 static struct logw logw;
@@ -326,9 +328,12 @@ static bool is_last_signal(const struct signalfd_siginfo *si)
 static void take_signals(void)
 {
 	struct signalfd_siginfo si;
-	while (read(g.sig_fd, &si, sizeof(si)) == sizeof(si))
+	while (read(g.sig_fd, &si, sizeof(si)) == sizeof(si)) {
+		if (si.ssi_signo == SIGTERM)
+			g.term_until_ms = clock_mono_ms() + g.c.grace_ms + TERM_SPARE_MS;
 		if (is_last_signal(&si))
 			g.kill_at_ms = clock_mono_ms() + g.c.grace_ms;
+	}
 
 	int status;
 	for (pid_t p; (p = waitpid(-1, &status, WNOHANG)) > 0;) {
@@ -460,12 +465,13 @@ int shim_main(void)
 	begin();
 	create();
 	wait_for_end();
+	bool terminated = !g.exit_code && clock_mono_ms() < g.term_until_ms;
 	drain();
 	attach_close();
 	/* A program that the shutdown has ended with status 0 has not completed. */
 	if (!g.kill_at_ms) {
 		linger();
-		write_exit("");
+		write_exit(terminated ? SHIM_TERMINATED : "");
 	}
 	monitor_ask(MONITOR_DELETE, 0, NULL);
 	return 0;

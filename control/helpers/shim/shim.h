@@ -12,7 +12,8 @@
  * Linger: if the program leaves TCP connections, the shim sends "ended", and holds the exit line back until "release".
  *         Without that order it goes on when the connections have closed, or some seconds after the grace period.
  * Signal: SIGTERM does not end the shim. If it is systemd's last one, no meshd has stopped the container: the shim kills
- *         it after its grace period, and leaves no exit line.
+ *         it after its grace period, and leaves no exit line. Other init systems signal all processes too, so status 0
+ *         soon after any SIGTERM has the text SHIM_TERMINATED.
  * Attach: a client of TASK/attach sends one byte (1 input, 2 stdout, 4 stderr). From then on it gets the output in
  *         docker's stream format (a terminal's raw), and can send input. While a client does not read, nothing is read
  *         from the container, which then blocks in its writes.
@@ -27,6 +28,7 @@
 
 #include "control/helpers/shared/logw.h"
 
+#define SHIM_TERMINATED "terminated"
 #define SHIM_SOCK_FD 3
 #define SHIM_CONF_FD 4
 #define SHIM_NET_FD 5 /* the network namespace of the task's pod, if it has one already */
