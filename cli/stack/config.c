@@ -113,6 +113,12 @@ static int load_inputs(struct cli *c, struct stack_files *in, bool raw, struct m
 
 	const struct stack_names names = inputs_names(&inputs);
 	rc = stack_files_load(in, &names, raw, err);
+	if (in->lacks_project && !getenv(STACK_ISOLATED)) {
+		*err = (struct mesh_err){ 0 };
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "the files use " STACK_PROJECT
+		                 ", which is the name of the stack: run meshctl stack config STACK");
+	}
 	if (in->dotenv_advice)
 		strs_add(&in->compose.warnings, in->dotenv_advice);
 	return rc;
@@ -120,7 +126,7 @@ static int load_inputs(struct cli *c, struct stack_files *in, bool raw, struct m
 
 static int run_config(struct cli *c, struct mesh_err *err)
 {
-	struct stack_files in = { 0 };
+	struct stack_files in = { .stack = c->nargs ? c->args[0] : NULL };
 	bool converts = flag_bool(c, "from-traefik"), raw = flag_bool(c, "skip-interpolation");
 
 	if (converts && raw)
@@ -147,11 +153,14 @@ static const struct flag config_flags[] = {
 
 const struct command stack_config_command = {
 	.name = "config",
+	.usage = "[STACK]",
 	.summary = "Outputs the final config file, after doing merges and interpolations",
-	.more = "With --from-traefik, each route that is left out is named on standard error, and\n"
+	.more = "STACK is the value of " STACK_PROJECT ", as in a deploy.\n"
+		"With --from-traefik, each route that is left out is named on standard error, and\n"
 		"the exit status is then 1.",
 	FLAGS(config_flags),
 	.run = run_config,
+	.max = 1,
 	.local = true,
 	.example = "  meshctl stack config -c shop.yml -c production.yml\n"
 		   "  meshctl stack config -c shop.yml --from-traefik --traefik-file traefik.yml",

@@ -139,10 +139,8 @@ static const char *variable(void *arg, const char *name)
 		return in->stack;
 	if (value)
 		return value;
-	if (in->as_compose && streq(name, STACK_PROJECT) && !getenv(STACK_ISOLATED))
-		strs_add_once(&in->warnings,
-		              "a deploy sets " STACK_PROJECT
-		              " to the stack's name, which is not known here: set it in the environment");
+	if (in->as_compose && streq(name, STACK_PROJECT))
+		in->lacks_project = true;
 	if (cv_get(in->variables, name))
 		return cv_at(in->variables, name);
 

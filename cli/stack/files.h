@@ -54,7 +54,8 @@ struct stack_files {
 	struct compose compose;
 	json_t *source; /* see source.h; complete once the plan is made */
 
-	const char *stack; /* The caller sets it before loading, if the files are for a certain stack. */
+	const char *stack;  /* The caller sets it before loading, if the files are for a certain stack. */
+	bool lacks_project; /* The files use STACK_PROJECT, and neither that name nor the environment gives it. */
 
 	/* The caller of stack_files_load may set these two, as in compose_opts. */
 	int (*ship)(void *arg, const char *stack, const char *path, bool writable, json_t **out, struct mesh_err *err);

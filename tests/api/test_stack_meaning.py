@@ -237,7 +237,15 @@ def test_the_project_name_is_that_of_the_stack(project: Project) -> None:
     assert "--forget" not in project.deploy()
     opened = lab.meshctl(1, "stack", "file", "--format", "json", "st").stdout
     lab.meshctl(1, "stack", "edit", "st", stdin=opened.replace("db-$", "new-$"))
-    assert volume() == "new-st" and "not known here" in config(project.folder)
+    assert volume() == "new-st"
+
+
+def test_config_takes_the_project_name(tmp_path: Path) -> None:
+    write(tmp_path, {"compose.yaml": "services: {s: {image: a, user: 'u-${COMPOSE_PROJECT_NAME}'}}", ".env": "COMPOSE_PROJECT_NAME=shared"})
+    assert "user: u-st\n" in config(tmp_path, "st", COMPOSE_PROJECT_NAME="shell")
+    assert "user: u-shell\n" in config(tmp_path, COMPOSE_PROJECT_NAME="shell")
+    assert "stack config STACK" in config(tmp_path) and "user:" not in config(tmp_path)
+    assert "user: u-\n" in config(tmp_path, "--read-as", "swarm", "st")
 
 
 def test_a_piped_file_drops_no_other_unasked(project: Project) -> None:
