@@ -4,17 +4,18 @@
     client with the key of "staging"  -->  n1 (manager)  -->  n2 (worker), which runs the tasks
 """
 import json
+import os
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 from forwarded import Forwarder, listener, send_and_end
 from machines import Network, Place
-from meshlab import IMAGE, IMAGE2, MESHCTL, Lab, wait_for
+from meshlab import BUILD, IMAGE, IMAGE2, MESHCTL, MESHD, Lab, wait_for
 from repository import Repository
 
 QUICK = {"update_config": {"monitor": "1ms"}, "placement": {"constraints": ["node.hostname==n2"]}}
@@ -353,3 +354,49 @@ def test_only_a_relative_path_is_a_folder(team: Lab, tmp_path: Path) -> None:
     team.meshctl(1, "service", "update", "-d", "--mount-add", "type=bind,source=/srv/third,target=/data", "staging_near")
     assert "Mounts (/srv/third)" in ci(team, MESHCTL, "stack", "run", "staging", "near", rc=125)
     team.meshctl(1, "service", "rm", "staging_near", "staging_far")
+
+
+@pytest.mark.long
+def test_an_older_manager_never_gets_a_key(fresh_lab: Callable[..., Lab]) -> None:
+    """It would not know the user's stack, and take the key for an administrator's."""
+    def start(k: int, meshd: str, rc: int | None = 0) -> Any:
+        lab.env["MESHD"] = meshd
+        return lab.meshctl(0, "lab", "start", "--name", lab.name, f"n{k}", rc=rc, timeout=90)
+
+    def add(k: int) -> Any:
+        return lab.meshctl(k, "user", "add", "ci", "--stack", "staging", "-o", f"{lab.config}/ci", rc=None)
+
+    def ask(k: int) -> str:
+        p = lab.client(MESHCTL, "swarm", "join-token", "manager", env=dict(key(lab), DOCKER_HOST=f"tcp://{lab.addr(k)}:2376"), rc=1)
+        return str(p.stderr)
+
+    last = os.path.join(BUILD, "last", "meshd")
+    lab = fresh_lab(nodes=4, managers=3, plane="nft", images=False, env={"MESHD": last, "MESHD_API": "tcp://0.0.0.0:2376"})
+    for k in 1, 2:
+        lab.verb("stop", k)
+        start(k, MESHD)
+        wait_for(lambda: lab.get(k, "/swarm"), 30, "the manager to answer")
+    wait_for(lambda: "not all managers run yet" in add(1).stderr, 30, "the key to be refused")
+    assert add(3).returncode and not any(lab.meshctl(k, "user", "ls", "-q").stdout for k in (1, 2, 3))
+
+    # A manager that is down counts too. Once it is a worker, it has no users.
+    lab.verb("stop", 3)
+    wait_for(lambda: "not all managers run yet" in add(1).stderr, 30, "the key to be refused")
+    wait_for(lambda: lab.meshctl(1, "node", "demote", "n3", rc=None).returncode == 0, 30, "the demotion")
+    wait_for(lambda: add(1).returncode == 0, 30, "the key")
+    start(3, last)
+    for k in 1, 2:
+        wait_for(lambda: "needs an administrator" in ask(k), 30, "the manager to know the key")
+    for k in 3, 4:
+        ask(k)
+    assert "older" in lab.meshctl(1, "node", "promote", "n4", rc=1).stderr
+
+    lab.meshctl(4, "swarm", "leave")
+    token = lab.meshctl(1, "swarm", "join-token", "-q", "manager").stdout.strip()
+    lab.meshctl(4, "swarm", "join", "--token", token, "--advertise-addr", lab.addr(4), lab.addr(1), rc=1)
+    ask(4)
+
+    lab.verb("stop", 2)
+    assert start(2, last, rc=None).returncode and "this meshd reads" in lab.log(2)
+    ask(2)
+    start(2, MESHD)
