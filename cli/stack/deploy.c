@@ -71,6 +71,7 @@ static int run_deploy(struct cli *c, struct mesh_err *err)
 	struct release_request r = { .stack = c->args[0],
 		                     .commit = flag_str(c, "commit"),
 		                     .resolve_image = flag_str(c, "resolve-image"),
+		                     .resolve_given = flag_given(c, "resolve-image"),
 		                     .images_from = flag_given(c, "images-from") ? flag_str(c, "images-from") : NULL,
 		                     .prune = flag_bool(c, "prune"),
 		                     .built = flag_bool(c, "build"),

@@ -240,6 +240,30 @@ int own_released(struct steps *s, const json_t *service, const json_t **out, str
 	return rc;
 }
 
+static void take_released(json_t *spec, const json_t *released)
+{
+	jset(spec, SPEC_IMAGE, json_string(js(released, SPEC_IMAGE)));
+	if (jo(released, SPEC_PLATFORMS))
+		jset(spec, SPEC_PLATFORMS, json_deep_copy(jo(released, SPEC_PLATFORMS)));
+}
+
+int own_keep_released(struct steps *s, const json_t *service, json_t *spec, bool *kept, struct mesh_err *err)
+{
+	const json_t *released = NULL;
+	int rc = own_released(s, service, &released, err);
+	if (rc || !released)
+		return rc;
+
+	take_released(spec, released);
+	*kept = true;
+
+	CLEAN_FREE char *note = xasprintf("note: the stack keeps its own build of %s. For the image that has this name "
+	                                  "on the node or in its registry, deploy once with --resolve-image always",
+	                                  js(service, "body." SPEC_IMAGE));
+	strs_add_once(&s->warnings, note);
+	return 0;
+}
+
 static bool is_newer(const json_t *a, const json_t *b)
 {
 	int64_t a_ns = 0;
@@ -272,7 +296,8 @@ static int is_replaced(struct steps *s, const json_t *service, const char *id, b
 	*replaced = is_newer(named, own);
 	if (!*replaced) {
 		CLEAN_FREE char *note = xasprintf("note: the stack keeps its own build of %s. For the image that has "
-		                                  "this name on the node, remove the key build",
+		                                  "this name on the node, remove the key build, and deploy once with "
+		                                  "--resolve-image always",
 		                                  name);
 		strs_add_once(&s->warnings, note);
 	}
@@ -311,13 +336,10 @@ int own_take_earlier(struct steps *s, const json_t *service, json_t *spec, const
 	if (rc || replaced)
 		return rc;
 
-	if (released) {
-		jset(spec, SPEC_IMAGE, json_string(js(released, SPEC_IMAGE)));
-		if (jo(released, SPEC_PLATFORMS))
-			jset(spec, SPEC_PLATFORMS, json_deep_copy(jo(released, SPEC_PLATFORMS)));
-	} else {
+	if (released)
+		take_released(spec, released);
+	else
 		pin_image(s, service, spec, running, tagged);
-	}
 	*taken = true;
 	return 0;
 }

@@ -11,6 +11,9 @@
 bool own_pin(struct steps *s, const json_t *service, json_t *spec, const json_t *running, const char *id);
 /* *out borrows a spec of the newest release that has the stack's build of the service's image, or is NULL. */
 [[nodiscard]] int own_released(struct steps *s, const json_t *service, const json_t **out, struct mesh_err *err);
+/* For a service whose image the file does not build: pins that build, if there is one. */
+[[nodiscard]] int own_keep_released(struct steps *s, const json_t *service, json_t *spec, bool *kept,
+                                    struct mesh_err *err);
 /*
  * For a deploy that builds nothing, of a service whose image the file builds: pins the stack's earlier build. *taken
  * stays false if there is none, or if somebody has given the file's name to a newer image.

@@ -14,6 +14,7 @@ struct release_request {
 	json_t *warned; /* warnings.h; may be NULL */
 	const char *if_version; /* the stack's Version that it was made from, else MESH_E_CONFLICT; NULL: any */
 	const char *commit, *resolve_image, *format; /* may be NULL */
+	bool resolve_given;                          /* resolve_image is the user's choice, and not the default */
 	const char *images_from;                     /* the stack whose images the plan has; may be NULL */
 	int64_t rollback_of;
 	const json_t *prunable; /* only the services that this object has as keys are pruned; NULL: all */

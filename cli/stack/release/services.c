@@ -166,6 +166,12 @@ static int resolve_name(struct steps *s, json_t *pins, const json_t *one, json_t
 	return take_pin(s, spec, old, pin, own, err);
 }
 
+/* Does a build give way to what its name means, if the file does not build it? A push undoes what was done by hand. */
+static bool drops_builds(const struct release_request *r)
+{
+	return r->only_admit || (r->resolve_given && streq(r->resolve_image, "always"));
+}
+
 static int choose_image(struct steps *s, json_t *pins, const json_t *one, json_t *spec, const json_t *old,
                         const char *auth, struct mesh_err *err)
 {
@@ -190,6 +196,11 @@ static int choose_image(struct steps *s, json_t *pins, const json_t *one, json_t
 
 	if (builder && s->of_meshd) {
 		int rc = own_take_earlier(s, one, spec, running, &taken, err);
+		if (rc || taken)
+			return rc;
+	}
+	if (!builder && !drops_builds(s->r)) {
+		int rc = own_keep_released(s, one, spec, &taken, err);
 		if (rc || taken)
 			return rc;
 	}

@@ -89,6 +89,24 @@ def test_builds_stay_in_their_stack_until_they_are_taken(lab: Lab, tmp_path: Pat
     assert "has left job prod_migrate" in deploy(lab, "stage", file, "--images-from", "prod", rc=1)
 
 
+def test_a_file_without_build_keeps_the_build_that_it_has_taken(lab: Lab, tmp_path: Path) -> None:
+    file = {"web": {"image": IMAGE2, **IDLE}}
+    deploy(lab, "stage", {"web": {**file["web"], "build": build("new", tmp_path)}}, "--build")
+    deploy(lab, "prod", file, "--images-from", "stage")
+    taken = images(lab, "prod")["web"]
+    assert taken.startswith("localhost/prod/")
+
+    said = deploy(lab, "prod", file)
+    assert "is up to date" in said and "keeps its own build" in said
+    file["more"] = file["web"]
+    deploy(lab, "prod", file)
+    assert images(lab, "prod") == {"web": taken, "more": taken}
+
+    for flags in ("--resolve-image", "always"), ():
+        assert "keeps its own build" not in deploy(lab, "prod", file, *flags)
+        assert set(digests(lab, "prod").values()) == {lab.get(1, f"/images/{IMAGE2}/json")["Id"]}
+
+
 def test_images_are_taken_only_from_a_stack_at_rest(lab: Lab) -> None:
     def file(image: str, **keys: Any) -> dict[str, Any]:
         return {"web": {"image": image, "stop_grace_period": "0s", "deploy": ON_N2, **keys}}
