@@ -452,6 +452,12 @@ static int remove_networks(struct cli *c, json_t *nets, int64_t deadline_ns)
 	return failed;
 }
 
+/* The daemon names its version in every answer. A proxy that closes our routes does not. */
+static bool is_refused_by_daemon(const struct cli *c, int rc)
+{
+	return rc == MESH_E_FORBIDDEN && c->http && *c->http->parser.api_version;
+}
+
 static int rm_one(struct cli *c, const char *stack, struct mesh_err *err)
 {
 	JSON_CLEAN services = NULL;
@@ -464,6 +470,8 @@ static int rm_one(struct cli *c, const char *stack, struct mesh_err *err)
 	/* A release that still runs would create services. */
 	int failed = 0, rc = api_delete(c, NULL, err, "/_mesh/stacks/%s", name);
 
+	if (is_refused_by_daemon(c, rc))
+		return mesh_wrap(err, rc, "stack %s was not removed", stack);
 	if (!rc || stack_route_missing(c, rc))
 		rc = stack_objects(c, "services", stack, &services, err);
 	if (!rc)
@@ -480,7 +488,9 @@ static int rm_one(struct cli *c, const char *stack, struct mesh_err *err)
 		return 0;
 	}
 	failed = stack_remove(c, "services", "service", services);
-	if (!detach && !failed)
+	if (failed) /* The networks of a service that stays never become free. */
+		deadline_ns = poller_deadline(0);
+	else if (!detach)
 		rc = wait_tasks(c, services, deadline_ns, err);
 	failed += stack_remove(c, "secrets", "secret", secrets);
 	failed += stack_remove(c, "configs", "config", configs);

@@ -1,0 +1,51 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What a CI job meets with the key of a stack, and whom the histories name.
+
+    client with the key of a stack  -->  n1, which has the registries on its loopback
+"""
+import json
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from meshlab import IMAGE, MESHCTL, Lab
+
+IDLE: dict[str, Any] = {"image": IMAGE, "deploy": {"replicas": 0}}
+
+
+@pytest.fixture(scope="module")
+def site(machine: Any) -> Iterator[Lab]:
+    lab = Lab("kj", nodes=1, plane="nft", env={"MESHD_API": "tcp://0.0.0.0:2376"})
+    try:
+        yield lab
+    finally:
+        lab.down()
+
+
+def user(lab: Lab, name: str, *flags: str) -> dict[str, str]:
+    """Adds a user, and returns the environment of its clients."""
+    lab.meshctl(1, "user", "add", name, *flags, "-o", f"{lab.config}/{name}")
+    return dict(lab.env, DOCKER_HOST=f"tcp://{lab.addr(1)}:2376", DOCKER_TLS_VERIFY="1", DOCKER_CERT_PATH=f"{lab.config}/{name}")
+
+
+def stack_with_key(lab: Lab, stack: str, **services: Any) -> dict[str, str]:
+    lab.meshctl(1, "stack", "deploy", "--detach=false", "--resolve-image", "never", "-c", "-", stack, stdin=json.dumps({"services": services}))
+    return user(lab, stack, "--stack", stack)
+
+
+def shell(script: str, **deploy: Any) -> dict[str, Any]:
+    return {"image": IMAGE, "entrypoint": ["sh", "-c", script], "stop_grace_period": "1ms", "deploy": {"update_config": {"monitor": "1ms"}, **deploy}}
+
+
+def test_a_key_does_not_remove_its_stack(site: Lab) -> None:
+    def left() -> list[str]:
+        return sorted(site.meshctl(1, "stack", "services", "--format", "{{.Name}}", "shop").stdout.split())
+
+    key = stack_with_key(site, "shop", web={**IDLE, "ports": ["8080:80"]}, worker=IDLE)
+    for stack in "shop", "other":
+        p = site.client(MESHCTL, "stack", "rm", stack, env=key, rc=1, timeout=30)
+        assert not p.stdout and f"stack {stack} was not removed" in p.stderr and "needs an administrator" in p.stderr
+    assert left() == ["shop_web", "shop_worker"]
+
+    site.client("docker", "stack", "rm", "shop", env=key, rc=1)
+    assert left() == ["shop_web"]
