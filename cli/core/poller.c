@@ -37,7 +37,7 @@ bool poller_retries(struct poller *p, int rc, struct mesh_err *err)
 		p->failing_since_ns = 0;
 		return false;
 	}
-	if (p->needs_first_answer && !p->answered)
+	if (rc == MESH_E_TLS || (p->needs_first_answer && !p->answered))
 		return false;
 
 	int64_t now_ns = clock_mono_ns();

@@ -4,6 +4,7 @@
  * Rule:   "not found" is an answer about the object, so it is left to the loop. Any other failure may come from
  *         an election or from a daemon that restarts. It is waited out until requests have failed for a minute on end,
  *         but not beyond the loop's deadline. The command then reports the last failure.
+ *         Only MESH_E_TLS is final: a certificate of one side is of no use.
  *         A loop that waits for a failure to end, as for a machine that boots, needs only the deadline.
  * Writes: only a request that is safe to repeat belongs in the loop. The one that begins the work comes before it.
  * Thread: any. A poller lives on the stack of its loop:

@@ -193,6 +193,7 @@ static void *carry(void *arg)
 			break; /* the user has closed, and a stream may stay silent for ever */
 	}
 	w.wolfSSL_free(c->ssl);
+	(void)shutdown(c->user, SHUT_RDWR); /* A forked child may hold a copy, so closing it is not enough. */
 	close(c->net);
 	close(c->user);
 	free(c);
@@ -273,11 +274,12 @@ static int handshake(WOLFSSL *ssl, int sock, const char *host, struct mesh_err *
 	int rc = w.wolfSSL_set_fd(ssl, sock) == WOLFSSL_SUCCESS ? w.wolfSSL_connect(ssl) : WOLFSSL_FAILURE;
 	int code = rc == WOLFSSL_SUCCESS ? 0 : w.wolfSSL_get_error(ssl, rc);
 	if (code == SOCKET_ERROR_E || code == SOCKET_PEER_CLOSED_E)
-		return mesh_fail(err, MESH_E_TLS, "%s closed the connection: only managers serve other machines", host);
+		return mesh_fail(err, MESH_E_CLOSED, "%s closed the connection: only managers serve other machines",
+		                 host);
 	if (code == ASN_NO_SIGNER_E)
 		return mesh_fail(err, MESH_E_TLS, "%s is not of the cluster whose ca.pem is used here", host);
 	if (code)
-		return mesh_fail(err, MESH_E_TLS, "TLS with %s: %s", host,
+		return mesh_fail(err, MESH_E_PROTOCOL, "TLS with %s: %s", host,
 		                 w.wolfSSL_ERR_reason_error_string((unsigned long)code));
 	return chosen.unverified ? 0 : check_name(ssl, host, err);
 }

@@ -24,7 +24,7 @@ char *tls_default_dir(void);
 bool tls_wanted(void);
 /*
  * Begins TLS on a connected socket, which it takes. host: the name or address that the daemon's certificate must have.
- * Returns a socket for the plain bytes.
+ * Returns a socket for the plain bytes. MESH_E_TLS means that another attempt would fail too.
  */
 [[nodiscard]] int tls_connect(int sock, const char *host, struct mesh_err *err);
 /* Why the last connection broke off; "" if it did not. */

@@ -230,7 +230,7 @@ static int read_to_end(struct logs *l, const char *base, const char *since, stru
 		return rc;
 
 	struct poller poller = { .interval_ns = NS_PER_SEC };
-	while (rc && !is_refused(l)) {
+	while (rc && rc != MESH_E_TLS && !is_refused(l)) {
 		if (l->connected) {
 			fprintf(stderr, LOG_NOTICE "are delayed: %s; connecting again)\n", mesh_err_text(err, rc));
 			poller.deadline_ns = poller_deadline(RECONNECT_S * NS_PER_SEC);

@@ -4,6 +4,7 @@
     client with the key of a stack  -->  n1, which has the registries on its loopback
 """
 import json
+import subprocess
 from collections.abc import Iterator
 from typing import Any
 
@@ -49,3 +50,18 @@ def test_a_key_does_not_remove_its_stack(site: Lab) -> None:
 
     site.client("docker", "stack", "rm", "shop", env=key, rc=1)
     assert left() == ["shop_web"]
+
+
+def test_the_commands_of_a_removed_key_end(site: Lab) -> None:
+    key = stack_with_key(site, "gone", web=shell("echo begun; exec sleep 1000"))
+    commands = [(125, ["stack", "run", "gone", "web"]), (1, ["service", "logs", "-f", "gone_web"]), (1, ["stack", "logs", "-f", "gone"])]
+    running = []
+    for status, args in commands:
+        p = site.spawn(0, MESHCTL, *args, env=key, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        assert "begun" in p.stdout.readline()
+        running.append((status, p))
+
+    site.meshctl(1, "user", "rm", "gone")
+    for status, p in running:
+        assert "does not accept this certificate" in p.communicate(timeout=30)[1]
+        assert p.returncode == status

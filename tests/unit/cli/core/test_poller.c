@@ -41,6 +41,12 @@ static void a_failure_before_the_first_answer_may_be_final(void **)
 	assert_true(retries_after(&p, 0));
 }
 
+static void a_refused_certificate_is_final(void **)
+{
+	assert_false(poller_retries(&(struct poller){ 0 }, MESH_E_TLS, NULL));
+	assert_true(poller_retries(&(struct poller){ 0 }, MESH_E_CLOSED, NULL));
+}
+
 static void a_huge_timeout_has_not_expired(void **)
 {
 	assert_false(poller_expired(&(struct poller){ .deadline_ns = poller_deadline(INT64_MAX) }));
@@ -52,6 +58,7 @@ int main(void)
 		cmocka_unit_test(each_outage_gets_the_whole_patience),
 		cmocka_unit_test(a_longer_patience_ends_at_the_deadline),
 		cmocka_unit_test(a_failure_before_the_first_answer_may_be_final),
+		cmocka_unit_test(a_refused_certificate_is_final),
 		cmocka_unit_test(a_huge_timeout_has_not_expired),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
