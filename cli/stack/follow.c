@@ -8,6 +8,7 @@
 #include "cli/core/show.h"
 #include "cli/core/spec.h"
 #include "cli/stack/release/objects.h"
+#include "cli/stack/release/release.h"
 #include "cli/stack/release/running.h"
 #include "cli/stack/stack.h"
 
@@ -111,7 +112,9 @@ static int send_settings(struct cli *c, const char *stack, const char *route, js
 static int begin(struct cli *c, const char *stack, json_t *settings, struct mesh_err *err)
 {
 	jset(settings, "URL", json_string(c->args[0]));
-	int rc = send_settings(c, stack, "repository", settings, err);
+	CLEAN_FREE char *author = url_dup(release_author() ?: "");
+	CLEAN_FREE char *route = xasprintf("repository?author=%s", author);
+	int rc = send_settings(c, stack, route, settings, err);
 	if (rc)
 		return explain(rc, err);
 
@@ -235,11 +238,12 @@ static int run_approve(struct cli *c, struct mesh_err *err)
 {
 	const char *stack = c->args[1];
 	CLEAN_FREE char *commit = url_dup(c->args[0]);
+	CLEAN_FREE char *author = url_dup(release_author() ?: "");
 	int rc = check_name(stack, err);
 
 	if (rc)
 		return rc;
-	rc = api_post(c, NULL, NULL, err, PATH "/approve?commit=%s", stack, commit);
+	rc = api_post(c, NULL, NULL, err, PATH "/approve?commit=%s&author=%s", stack, commit, author);
 	return rc || flag_bool(c, "detach") ? rc : await_release(c, stack, err);
 }
 

@@ -175,13 +175,22 @@ static int ask_for_approval(const struct deploy *d, json_t *result, struct mesh_
 
 /* ---- the release ---- */
 
-/* Sets the logins of registries, and the author of the release. */
+static int name_author(const struct deploy *d, struct mesh_err *err)
+{
+	const char *approver = js(d->job, "Approver");
+	bool is_approved = *approver && streq(js(d->job, "Approved"), d->commit);
+
+	if (setenv("USER", is_approved ? approver : "git", 1) || unsetenv("SUDO_USER"))
+		return mesh_fail(err, -errno, "cannot name the author of the release");
+	return 0;
+}
+
+/* Sets the logins of registries. */
 static int log_in(const json_t *job, struct mesh_err *err)
 {
 	const char *logins = js(job, "Logins");
 
-	if (mkdir("logins", 0700) || setenv("DOCKER_CONFIG", "logins", 1) || setenv("USER", "git", 1) ||
-	    unsetenv("SUDO_USER"))
+	if (mkdir("logins", 0700) || setenv("DOCKER_CONFIG", "logins", 1))
 		return mesh_fail(err, -errno, "cannot make a folder for the logins of registries");
 	return fs_write("logins/config.json", logins, strlen(logins), 0600, FS_CACHED, err);
 }
@@ -306,7 +315,9 @@ static int deploy(struct cli *c, const json_t *job, json_t *result, struct mesh_
 	jset(result, "Built", d.built);
 	if (checkout < 0)
 		return checkout;
-	int rc = load_commit(&d, &in, err);
+	int rc = name_author(&d, err);
+	if (!rc)
+		rc = load_commit(&d, &in, err);
 	if (!rc)
 		rc = build_and_submit(&d, &in, err);
 	if (rc && json_array_size(forbidden))

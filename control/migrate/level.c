@@ -38,7 +38,7 @@
  *     the encryption between pairs of nodes.
  * 25: the VPN and its peers; DNS records and forwarded domains; jobs with mesh.cron=@manual;
  *     where the images of a release come from; the warnings that a deploy has printed;
- *     the keys of stacks, limited releases, approved and waiting commits; the users of commands and specs.
+ *     the keys of stacks, limited releases, approved and waiting commits; the users of commands, specs and approvals.
  */
 #include "control/migrate/conversions.h"
 #include "control/model/objects/cluster.h"

@@ -122,7 +122,7 @@ static int post_large(struct steps *s, const json_t *body, bool dry, json_t **an
 	return rc || dry || s->errors.n ? rc : post(s, body, false, answer, err);
 }
 
-static const char *author(void)
+const char *release_author(void)
 {
 	const char *name = getenv("SUDO_USER") ?: getenv("USER");
 	const struct passwd *account = name ? NULL : getpwuid(getuid());
@@ -138,7 +138,7 @@ static int send_release(struct steps *s, const char *version, json_t **answer, s
 	                            "RollbackOf", (json_int_t)r->rollback_of, "Timeout",
 	                            (json_int_t)r->wait_timeout_ms * 1000000);
 
-	json_object_set_new(body, "Author", json_string(author()));
+	json_object_set_new(body, "Author", json_string(release_author()));
 	json_object_set(body, "Warned", r->warned);
 	json_object_set_new(body, "Commit", json_string(r->commit));
 	json_object_set_new(body, "ImagesFrom", json_string(r->images_from));

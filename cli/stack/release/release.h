@@ -35,5 +35,7 @@ struct release_request {
 /* clang-format on */
 /* Reads those flags and --detach, and checks the stack's name. */
 [[nodiscard]] int release_read_flags(struct cli *c, struct release_request *r, struct mesh_err *err);
+/* Returns the name of the account that runs meshctl, or NULL. */
+const char *release_author(void);
 /* A refusal prints all errors but the last to standard error, and returns that one. */
 [[nodiscard]] int release_submit(struct cli *c, const struct release_request *r, struct mesh_err *err);

@@ -2,12 +2,15 @@
 /* The routes of following, and the one for webhooks of pushes. */
 #include "base/core/sha256.h"
 #include "base/spec/routes/route.h"
+#include "base/text/utf8.h"
 #include "control/api/common/handler.h"
 #include "control/api/common/notice.h"
 #include "control/api/common/push.h"
 #include "control/features/follow/requests.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/service.h"
+
+#define APPROVER_MAX 200 /* The author of a release has at most this many bytes. */
 
 /* Returns the URL for pushes at the service's first host name, or NULL if the front door cannot take them there. */
 static char *webhook_url_at(const struct md_service *svc, const char *stack)
@@ -96,13 +99,25 @@ static void api_follow_inspect(struct req *r)
 	req_reply_json(r, 200, &w);
 }
 
+/* On the socket, the client names the approver, as it does the author of a release. */
+static const char *approver_of(struct req *r)
+{
+	if (r->user)
+		return r->user;
+
+	const char *claimed = req_query(r, "author") ?: "";
+	size_t n = strlen(claimed);
+	bool is_name = n && n <= APPROVER_MAX && utf8_span(claimed, n) == n;
+	return is_name ? claimed : "root";
+}
+
 static int set_repository(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
 	char id[MESH_ID_LEN + 1];
 	api_new_id(r->api, id);
 	int rc = follow_set_repository(tx, r->arg[0], id, r->data, err);
 	if (!rc)
-		follow_approve_next(tx, r->arg[0], id);
+		follow_approve_next(tx, r->arg[0], id, approver_of(r));
 	return rc;
 }
 
@@ -194,7 +209,7 @@ static void api_follow_resume(struct req *r)
 
 static int approve(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
-	return follow_approve(tx, r->arg[0], req_query(r, "commit") ?: "", err);
+	return follow_approve(tx, r->arg[0], req_query(r, "commit") ?: "", approver_of(r), err);
 }
 
 static void api_follow_approve(struct req *r)

@@ -154,6 +154,7 @@ static void put_limits(struct jw *w, const struct store *s, const struct md_foll
 
 	jw_kbool(w, "Limited", follow_has_limits(s));
 	jw_kstr(w, "Approved", f->status.approved);
+	jw_kstr(w, "Approver", f->status.approver);
 	jw_kstrs(w, "MayBuild", &builds);
 }
 

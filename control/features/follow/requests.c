@@ -396,7 +396,7 @@ bool follow_has_limits(const struct store *s)
 	return store_level(s) >= STORE_LEVEL_PRIVATE;
 }
 
-int follow_approve(struct store_tx *tx, const char *stack, const char *commit, struct mesh_err *err)
+int follow_approve(struct store_tx *tx, const char *stack, const char *commit, const char *user, struct mesh_err *err)
 {
 	struct md_follow *f = edit(tx, stack);
 	if (!f || !f->repository)
@@ -413,15 +413,19 @@ int follow_approve(struct store_tx *tx, const char *stack, const char *commit, s
 		                 st->commit, commit);
 
 	str_set(&st->approved, st->commit);
+	str_set(&st->approver, user);
 	interrupt(tx, f, MD_FOLLOW_PENDING);
 	return 0;
 }
 
-void follow_approve_next(struct store_tx *tx, const char *stack, const char *id)
+void follow_approve_next(struct store_tx *tx, const char *stack, const char *id, const char *user)
 {
 	struct md_follow *f = edit(tx, stack) ?: store_tx_edit(tx, STORE_FOLLOW, id);
-	if (f && follow_has_limits(store_tx_base(tx)))
-		str_set(&f->status.approved, MD_FOLLOW_NEXT);
+	if (!f || !follow_has_limits(store_tx_base(tx)))
+		return;
+
+	str_set(&f->status.approved, MD_FOLLOW_NEXT);
+	str_set(&f->status.approver, user);
 }
 
 void follow_suspend(struct store_tx *tx, const char *stack, const char *why)

@@ -26,9 +26,10 @@ void follow_warn_of_losses(const struct store *s, const char *stack, const struc
 /* Do pushes have the limits of a stack's key? Not while a manager of 0.5.0 may lead. */
 bool follow_has_limits(const struct store *s);
 /* Deploys the waiting commit with an administrator's rights. commit is the beginning of its name. */
-[[nodiscard]] int follow_approve(struct store_tx *tx, const char *stack, const char *commit, struct mesh_err *err);
+[[nodiscard]] int follow_approve(struct store_tx *tx, const char *stack, const char *commit, const char *user,
+                                 struct mesh_err *err);
 /* Gives those rights to the commit that the branch has now, after follow_set_repository has made the object with this id. */
-void follow_approve_next(struct store_tx *tx, const char *stack, const char *id);
+void follow_approve_next(struct store_tx *tx, const char *stack, const char *id, const char *user);
 /* These two do nothing to a stack that follows nothing. */
 void follow_suspend(struct store_tx *tx, const char *stack, const char *why);
 void follow_remove(struct store_tx *tx, const char *stack);

@@ -36,7 +36,8 @@ SCHEMA(SF_ENUM(1, "State", state, &md_follow_state_names, SCH_ALWAYS),
  SF(8, U64, "Release", release, 0),
        SF(9, STRS, "bases", bases, SCH_INTERNAL),
        SF(20, STR, "approved", approved, SCH_INTERNAL | SCH_SINCE(25)),
-       SF(21, STRS, "built", built, SCH_INTERNAL | SCH_SINCE(25)));
+       SF(21, STRS, "built", built, SCH_INTERNAL | SCH_SINCE(25)),
+       SF(22, STR, "approver", approver, SCH_INTERNAL | SCH_SINCE(25)));
 #undef T
 
 #define T md_notify

@@ -41,6 +41,7 @@ struct md_follow_status {
 	struct str_list bases; /* internal: the images from which the last good commit was built */
 	char *approved; /* internal: this commit has an administrator's rights; MD_FOLLOW_NEXT: the next one that is seen */
 	struct str_list built; /* internal: pushes may build the repositories of these images */
+	char *approver;        /* internal: the author of the approved commit's releases */
 };
 #define MD_FOLLOW_NEXT "*"
 

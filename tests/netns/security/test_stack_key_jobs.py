@@ -6,10 +6,12 @@
 import json
 import subprocess
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
 from meshlab import IMAGE, MESHCTL, Lab
+from repository import Repository
 
 IDLE: dict[str, Any] = {"image": IMAGE, "deploy": {"replicas": 0}}
 
@@ -65,3 +67,23 @@ def test_the_commands_of_a_removed_key_end(site: Lab) -> None:
     for status, p in running:
         assert "does not accept this certificate" in p.communicate(timeout=30)[1]
         assert p.returncode == status
+
+
+@pytest.mark.long
+def test_histories_name_who_has_approved_a_commit(site: Lab, tmp_path: Path) -> None:
+    def push(port: int, word: str) -> str:
+        return repo.push({"stack.yml": json.dumps({"services": {"web": {**IDLE, "ports": [f"{port}:80"], "environment": {"A": word}}}})})
+
+    def authors() -> list[str]:
+        return [release["Author"] for release in reversed(site.get(1, "/_mesh/stacks/blog")["Releases"])]
+
+    repo, anna = Repository(tmp_path), user(site, "anna")
+    push(8090, "a")
+    site.run([MESHCTL, "-H", f"unix://{site.sock(1)}", "stack", "follow", str(repo.bare), "-c", "stack.yml", "blog"], env=dict(site.env, SUDO_USER="boris"))
+    push(8090, "b")
+    site.meshctl(1, "stack", "follow", "blog")
+    commit = push(8091, "b")
+    site.meshctl(1, "stack", "follow", "blog", rc=1)
+    site.client(MESHCTL, "stack", "approve", commit, "blog", env=dict(anna, SUDO_USER="boris"))
+    assert authors() == ["boris", "git", "anna"]
+    assert " anna " in site.meshctl(1, "service", "history", "blog_web").stdout

@@ -53,7 +53,7 @@ static int ends(struct store *s, struct follow_result r)
 static int approve(struct store *s, const char *commit)
 {
 	struct store_tx *tx = begin(s);
-	int rc = follow_approve(tx, "shop", commit, NULL);
+	int rc = follow_approve(tx, "shop", commit, "anna", NULL);
 	commit_tx(s, tx);
 	return rc;
 }
@@ -74,6 +74,7 @@ static void an_approval_is_for_one_commit(void **)
 	assert_int_equal(approve(s, "bbbbbbbbbbbb"), MESH_E_CONFLICT);
 	assert_int_equal(approve(s, "aaaaaaaaaaaa"), 0);
 	assert_string_equal(shop(s)->status.approved, first.commit);
+	assert_string_equal(shop(s)->status.approver, "anna");
 	assert_int_equal(ends(s, (struct follow_result){ .commit = S("aaaaaaaaaaaa2") }), MD_FOLLOW_DEPLOYING);
 	assert_null(shop(s)->status.approved);
 	store_free(s);
