@@ -25,6 +25,7 @@ static const struct {
 	{ "DELETE", "/_mesh/stacks/{}/runs/{}", STACK_NAMED },
 	{ "POST", "/_mesh/folders", STACK_OPEN },
 	{ "GET", "/_mesh/volumes", STACK_OPEN },
+	{ "POST", "/auth", STACK_OPEN },
 	{ "GET", "/distribution/{*}/json", STACK_IMAGE },
 	{ "GET", "/images/{*}/json", STACK_IMAGE },
 

@@ -4,6 +4,7 @@
 #include "control/api/common/body.h"
 #include "control/api/images/handlers.h"
 #include "control/api/images/images.h"
+#include "control/manager/admission/stack_owner.h"
 
 static void on_accepted(void *arg, const struct images_line *line)
 {
@@ -34,6 +35,16 @@ static bool has(const json_t *body, const char *key)
 	return json_string_length(json_object_get(body, key)) > 0;
 }
 
+/* A stack's key can already make the manager ask these registries for a digest, with any credentials. */
+static bool may_reach(const struct req *r, const char *host)
+{
+	if (!r->stack)
+		return true;
+
+	const struct store *s = r->api->ops->store(r->api->arg);
+	return s && stack_has_registry(s, r->stack, host);
+}
+
 void api_auth(struct req *r)
 {
 	static const char host_chars[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:[]";
@@ -46,6 +57,12 @@ void api_auth(struct req *r)
 		req_error(r, 400, "username and password are required, or an identity token");
 	else if (strchr("-.", *host) || host[strspn(host, host_chars)] || strlen(host) > 255)
 		req_error(r, 400, "invalid registry address: \"%.200s\"", host);
+	else if (!may_reach(r, host))
+		req_error(r, 403,
+		          "serveraddress (%s): stack %.64s has no image of this registry, so its key cannot log in "
+		          "there. "
+		          "Let an administrator deploy one first",
+		          host, r->stack);
 	else if (!im)
 		req_error(r, 501, "this daemon has no images");
 	else

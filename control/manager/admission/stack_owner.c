@@ -204,6 +204,32 @@ bool stack_has_repository(const struct store *s, const char *stack, const char *
 	return false;
 }
 
+static bool pulls_from(const struct store *s, const char *stack, const struct md_service_spec *spec, const char *host)
+{
+	CLEAN_FREE char *repository = repository_of(spec ? container_of(&spec->task)->image : NULL);
+	CLEAN_FREE char *prefix = xasprintf("%s/", host);
+
+	return starts_with(repository, prefix) && !build_name_is_in(repository, stack) &&
+	       !is_build_of_other(s, stack, repository);
+}
+
+bool stack_has_registry(const struct store *s, const char *stack, const char *host)
+{
+	STORE_EACH(s, STORE_SERVICE, struct md_service, svc)
+		if (has_service(stack, svc) &&
+		    (pulls_from(s, stack, &svc->spec, host) || pulls_from(s, stack, svc->previous_spec, host)))
+			return true;
+
+	STORE_EACH(s, STORE_RELEASE, struct md_release, r) {
+		const struct md_release_plan *plan =
+			streq(r->stack, stack) ? store_get(s, STORE_PLAN, r->meta.id) : NULL;
+		for (size_t i = 0; plan && i < plan->services.n; i++)
+			if (pulls_from(s, stack, &plan->services.v[i].spec, host))
+				return true;
+	}
+	return false;
+}
+
 /* ---- folders ---- */
 
 bool stack_root_has(const char *stack, const char *path)

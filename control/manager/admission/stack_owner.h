@@ -28,6 +28,8 @@ bool stack_root_has(const char *stack, const char *path);
  * The names of another stack's builds never count.
  */
 bool stack_has_repository(const struct store *s, const char *stack, const char *image);
+/* Is one of those repositories, other than the stack's builds, in this registry? host is as in a normalized name. */
+bool stack_has_registry(const struct store *s, const char *stack, const char *host);
 
 /*
  * Returns the field by which such a task reaches beyond its stack, such as a bind mount, or NULL. The caller frees it.

@@ -4,13 +4,15 @@
     client with the key of a stack  -->  n1, which has the registries on its loopback
 """
 import json
+import os
 import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
-from meshlab import IMAGE, MESHCTL, Lab
+from meshlab import IMAGE, MESHCTL, SUPPORT, Lab
 from repository import Repository
 
 IDLE: dict[str, Any] = {"image": IMAGE, "deploy": {"replicas": 0}}
@@ -67,6 +69,24 @@ def test_the_commands_of_a_removed_key_end(site: Lab) -> None:
     for status, p in running:
         assert "does not accept this certificate" in p.communicate(timeout=30)[1]
         assert p.returncode == status
+
+
+def test_a_key_logs_in_only_to_the_registries_of_its_stack(site: Lab, tmp_path: Path) -> None:
+    def login(client: str, host: str, password: str = "s3cret", rc: int = 0) -> str:
+        env = dict(key, DOCKER_CONFIG=str(tmp_path))
+        return str(site.client(client, "login", "-u", "alice", "--password-stdin", host, stdin=password, env=env, rc=rc).stderr)
+
+    servers = [site.spawn(1, sys.executable, os.path.join(SUPPORT, "registry.py"), stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) for _ in range(2)]
+    own, other = ("127.0.0.1:" + server.stdout.readline().strip() for server in servers)
+    key = stack_with_key(site, "private", web={**IDLE, "image": f"{own}/team/image:1"}, built={**IDLE, "image": "localhost/private/app:1"})
+    stack_with_key(site, "neighbour", web={**IDLE, "image": f"{other}/team/image:1"})
+
+    for client in MESHCTL, "docker":
+        assert "has no image of this registry" in login(client, other, rc=1)
+        assert "unauthorized" in login(client, own, "wrong", rc=1)
+        login(client, own)
+    assert "has no image of this registry" in login(MESHCTL, "localhost", rc=1)
+    assert list(json.loads((tmp_path / "config.json").read_text())["auths"]) == [own]
 
 
 @pytest.mark.long

@@ -51,7 +51,6 @@ static void each_label_has_a_class(void **)
 /* A new route goes either into control/api/access/stack_routes.c, or here. */
 static const char *const closed[] = {
 	"GET /system/df",
-	"POST /auth",
 	"GET /plugins",
 	"GET /plugins/{*}",
 	"POST /plugins/{*}",
