@@ -97,6 +97,17 @@ static int explain_unavailable(struct cli *c, const char *name, struct mesh_err 
 	return API_UNAVAILABLE;
 }
 
+/* The same request with GET is refused with a text. */
+static int explain_refusal(struct cli *c, const char *url, struct mesh_err *err)
+{
+	struct http_request req = { .method = "GET", .path = url };
+	struct mesh_err said = { 0 };
+
+	if (api_stream(c, &req, &said) == MESH_E_FORBIDDEN && err)
+		*err = said;
+	return MESH_E_FORBIDDEN;
+}
+
 static int look_inside(struct cli *c, struct place *p, bool follow, struct mesh_err *err)
 {
 	CLEAN_FREE char *name = url_dup(p->container);
@@ -116,6 +127,8 @@ static int look_inside(struct cli *c, struct place *p, bool follow, struct mesh_
 		}
 		if (rc == API_UNAVAILABLE)
 			return explain_unavailable(c, name, err);
+		if (rc == MESH_E_FORBIDDEN)
+			return explain_refusal(c, url, err);
 		if (rc)
 			return rc;
 		p->exists = true;

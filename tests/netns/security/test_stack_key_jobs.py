@@ -89,6 +89,12 @@ def test_a_key_logs_in_only_to_the_registries_of_its_stack(site: Lab, tmp_path: 
     assert list(json.loads((tmp_path / "config.json").read_text())["auths"]) == [own]
 
 
+def test_a_refused_copy_names_the_field(site: Lab, tmp_path: Path) -> None:
+    key = stack_with_key(site, "watch", agent={**shell("exec sleep 1000"), "volumes": [f"{tmp_path}:/host:ro"]})
+    for places in ["watch_agent:/host", str(tmp_path / "out")], [str(tmp_path), "watch_agent:/tmp"]:
+        assert f"Mounts ({tmp_path})" in site.client(MESHCTL, "cp", *places, env=key, rc=1).stderr
+
+
 @pytest.mark.long
 def test_histories_name_who_has_approved_a_commit(site: Lab, tmp_path: Path) -> None:
     def push(port: int, word: str) -> str:
