@@ -130,10 +130,17 @@ void reporter_look(struct reporter *r, const char *service, bool now, struct scr
 	if (r->unknown || (!now && clock_mono_ns() < r->next_ns))
 		return;
 	json_decref(TAKE(r->answer));
-	r->unknown = api_call(r->c, &req, &r->answer, NULL) == MESH_E_NOT_FOUND;
+	int rc = api_call(r->c, &req, &r->answer, NULL);
+	r->unknown = rc == MESH_E_NOT_FOUND;
+	r->closed = rc == MESH_E_FORBIDDEN;
 	r->next_ns = clock_mono_ns() + EVERY_NS;
 	tell_news(r, screen);
 	r->fresh = true;
+}
+
+const char *reporter_command(const struct reporter *r)
+{
+	return r->closed ? "meshctl service ps" : "meshctl why";
 }
 
 const json_t *reporter_find(const struct reporter *r, const char *service, const char *causes)

@@ -21,6 +21,7 @@ struct reporter {
 	struct map told;   /* The services with these names have had a warning or an error. */
 	int64_t next_ns;   /* of the next question */
 	bool unknown;      /* the daemon does not have the route */
+	bool closed;       /* the route is closed to this user, as to a stack's key */
 	bool fresh;        /* set with each answer, for the caller to clear */
 	json_t *answer;    /* the last one */
 };
@@ -30,6 +31,8 @@ void reporter_fini(struct reporter *r);
  * screen, which may be NULL, then begins anew below them.
  */
 void reporter_look(struct reporter *r, const char *service, bool now, struct screen *screen);
+/* Returns the command that tells this user more about a service. */
+const char *reporter_command(const struct reporter *r);
 /* The service's first finding in the last answer with one of the causes " a b "; NULL: none. */
 const json_t *reporter_find(const struct reporter *r, const char *service, const char *causes);
 

@@ -278,14 +278,33 @@ static enum verdict look_at_ports(struct watch *w, int64_t since, bool first, bo
 	return OVER;
 }
 
+/* Has the task of every slot ended with 0, and does the restart policy leave it at that? */
+static bool all_stay_complete(const struct watch *w)
+{
+	const char *condition = js(w->service, "Spec.TaskTemplate.RestartPolicy.Condition");
+	CLEAN_MAP struct map by = { 0 };
+
+	if (service_is_job(w->service) || (!streq(condition, "none") && !streq(condition, "on-failure")))
+		return false;
+
+	tally_pick_tasks(sample_of(w), &by);
+	MAP_FOREACH(&by, e)
+		if (!streq(js(e->value, "Status.State"), "complete"))
+			return false;
+	return by.count && (int64_t)by.count >= ji(w->service, "Spec.Mode.Replicated.Replicas");
+}
+
 /* Have its tasks ended with 0, as they are meant to? The finding may be about those of the spec before. */
 static bool has_finished(const struct watch *w)
 {
 	const json_t *t;
 	size_t i;
 
-	if (w->rollback || streq(js(w->service, "UpdateStatus.State"), "updating") ||
-	    !reporter_find(w->reporter, js(w->service, "Spec.Name"), " finished "))
+	if (w->rollback || streq(js(w->service, "UpdateStatus.State"), "updating"))
+		return false;
+	if (w->reporter->closed)
+		return all_stay_complete(w);
+	if (!reporter_find(w->reporter, js(w->service, "Spec.Name"), " finished "))
 		return false;
 	json_array_foreach(w->tasks, i, t)
 		if (streq(js(t, "Status.State"), "complete"))
@@ -375,8 +394,8 @@ static int look_at_step(struct watch *w, bool converged, struct mesh_err *err)
 	if (!streq(state, "skipped") && (!streq(state, "failed") || (converged && w->rollback)))
 		return 0;
 	reporter_look(w->reporter, name, true, &w->screen);
-	return mesh_fail(err, MESH_E_RUNTIME, "service %s: %s (see `meshctl why %s`)", name, js(w->step, "Message"),
-	                 name);
+	return mesh_fail(err, MESH_E_RUNTIME, "service %s: %s (see `%s %s`)", name, js(w->step, "Message"),
+	                 reporter_command(w->reporter), name);
 }
 
 /* ---- the time after all tasks run ---- */

@@ -36,8 +36,9 @@ static int fail(struct reporter *r, const json_t *down, struct mesh_err *err)
 	const char *name = js(down, "Name"), *why = js(down, "Message");
 
 	reporter_look(r, name, true, NULL);
-	return mesh_fail(err, MESH_E_RUNTIME, "service %s runs %lld of %lld tasks%s%.500s (see `meshctl why %s`)", name,
-	                 (long long)ji(down, "Running"), (long long)ji(down, "Wanted"), *why ? ": " : "", why, name);
+	return mesh_fail(err, MESH_E_RUNTIME, "service %s runs %lld of %lld tasks%s%.500s (see `%s %s`)", name,
+	                 (long long)ji(down, "Running"), (long long)ji(down, "Wanted"), *why ? ": " : "", why,
+	                 reporter_command(r), name);
 }
 
 static int await(struct reporter *r, struct map *seen, int64_t release, struct poller *poller, struct mesh_err *err)

@@ -96,6 +96,20 @@ def test_a_refused_copy_names_the_field(site: Lab, tmp_path: Path) -> None:
 
 
 @pytest.mark.long
+def test_a_key_waits_for_tasks_that_are_meant_to_end(site: Lab) -> None:
+    once = {"restart_policy": {"condition": "none"}}
+    key = stack_with_key(site, "once", seed=shell("true", **once))
+    said = site.client(MESHCTL, "service", "scale", "once_seed=2", env=key, timeout=30).stdout
+    assert "have ended with exit code 0" in said
+    assert [task["Status"]["State"] for task in site.tasks("once_seed")] == ["complete"] * 2
+    site.client(MESHCTL, "service", "update", "--force", "once_seed", env=key, timeout=30)
+
+    failing = json.dumps({"services": {"bad": shell("exit 1")}})
+    said = site.client(MESHCTL, "stack", "deploy", "--detach=false", "--wait-timeout", "1s", "-c", "-", "once", stdin=failing, env=key, rc=1).stderr
+    assert "meshctl service ps once_bad" in said and "meshctl why" not in said
+
+
+@pytest.mark.long
 def test_histories_name_who_has_approved_a_commit(site: Lab, tmp_path: Path) -> None:
     def push(port: int, word: str) -> str:
         return repo.push({"stack.yml": json.dumps({"services": {"web": {**IDLE, "ports": [f"{port}:80"], "environment": {"A": word}}}})})
