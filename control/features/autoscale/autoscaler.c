@@ -9,6 +9,7 @@
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/step/view.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
+#include "control/manager/store/size.h"
 
 #define WAITS_IN_VAIN (10 * NS_PER_SEC)   /* a task that found no place for so long has no room */
 #define WITHHELD_STAYS (600 * NS_PER_SEC) /* its numbers are not renewed sooner: each write outdates clients' copies */
@@ -417,7 +418,8 @@ void autoscaler_step(struct feature_ctx *c)
 	c->due = NEVER;
 	MAP_FOREACH(&a->services, e) {
 		struct scaled *m = e->value;
-		if (m->scale_at <= c->orch->now)
+		if (m->scale_at <= c->orch->now &&
+		    store_tx_takes(c->orch->tx, store_object_bytes(c->orch->s, STORE_SERVICE, m->id)))
 			step_service(c->orch, m);
 		c->due = MIN(c->due, m->scale_at);
 	}

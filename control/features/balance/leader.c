@@ -4,6 +4,7 @@
 #include "control/features/balance/eject.h"
 #include "control/features/balance/weights.h"
 #include "control/manager/orchestrator/step/agenda.h"
+#include "control/manager/orchestrator/step/budget.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/step/view.h"
 #include "control/manager/orchestrator/updates/updater.h"
@@ -33,6 +34,9 @@ static void store_ejected(struct orch *orch, struct view *v, const struct eject_
 	const struct dp_port_states *was = &v->t->ejected;
 	if (was->n == e->n && (!e->n || !memcmp(was->v, e->ejected, e->n * sizeof(*was->v))))
 		return;
+	if (budget_defers(orch, v->t->service.s))
+		return;
+
 	struct md_task *t = orch_edit_task(orch, v->t->meta.id);
 	(void)dp_port_states_set(&t->ejected, e->ejected, e->n);
 	v->t = t;
@@ -59,7 +63,8 @@ void balance_reconcile(struct feature_ctx *c, struct reconcile *rec)
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i];
 		faults |= (t->status.faults.n || t->ejected.n) && md_task_wanted(t);
-		if (t->weight && !by_load && store_tx_get(orch->tx, STORE_TASK, t->meta.id))
+		if (t->weight && !by_load && store_tx_get(orch->tx, STORE_TASK, t->meta.id) &&
+		    !budget_defers(orch, t->service.s))
 			orch_edit_task(orch, t->meta.id)->weight = 0;
 	}
 	if (!faults)
@@ -128,7 +133,7 @@ static void weigh(struct orch *orch, const struct balancer *self, const char *se
 	for (size_t i = 0; i < whose.len; i++)
 		misleads |= fails_clients(whose.data[i]);
 	weights_next(next.data, next.len);
-	for (size_t i = 0; i < next.len && orch->budget > 0; i++) {
+	for (size_t i = 0; i < next.len && budget_covers(orch, whose.data[i]); i++) {
 		uint32_t weight = misleads || next.data[i].weight == WEIGHT_ORDINARY ? 0 : next.data[i].weight;
 		if (weight != whose.data[i]->weight)
 			orch_edit_task(orch, whose.data[i]->meta.id)->weight = weight;

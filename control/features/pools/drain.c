@@ -5,6 +5,7 @@
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/tasks/pods.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
+#include "control/manager/store/size.h"
 #include "control/model/network/address.h"
 #include "control/model/labels/pod.h"
 #include "control/model/volumes/volumes.h"
@@ -125,7 +126,8 @@ static char *move_tasks(struct orch *orch, const char *node, bool *stuck)
 		if (!svc || runs_once(t) || service_is(svc, SERVICE_BOUND) || task_is(orch, svc, t, TASK_BOUND) ||
 		    !store_tx_get(orch->tx, STORE_TASK, t->meta.id))
 			continue;
-		if (!t->replacement && md_task_wanted(t))
+		if (!t->replacement && md_task_wanted(t) &&
+		    store_tx_takes(orch->tx, store_object_bytes(orch->s, STORE_TASK, t->meta.id)))
 			orch_edit_task(orch, t->meta.id)->replacement = MD_REPLACEMENT_MOVE;
 		if (t->stop_wait)
 			waiting = t;

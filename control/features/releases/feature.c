@@ -9,9 +9,12 @@
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/admission/stack_limits.h"
 #include "control/manager/orchestrator/step/state.h"
+#include "control/manager/store/size.h"
 #include "control/model/stacks/history.h"
 
 #define TICK_NS (100 * NS_PER_MS)
+
+constexpr size_t OTHER_CHANGES_BYTES = 1536 << 10;
 
 struct driver {
 	struct map running; /* This maps the id of a running release to its marks for release_progress. */
@@ -95,6 +98,15 @@ static int any_zone(const char *, struct zone **, struct mesh_err *)
 	return 0;
 }
 
+/* The steps of a release may take 6 MiB. The running releases themselves are in the transaction at every tick. */
+static bool has_room_for_steps(const struct driver *d, struct orch *orch)
+{
+	size_t allowed = OTHER_CHANGES_BYTES;
+	MAP_FOREACH(&d->running, e)
+		allowed += store_object_bytes(orch->s, STORE_RELEASE, e->key);
+	return store_tx_bytes(orch->tx) <= allowed;
+}
+
 /* One release starts steps at a time, because those of two may not fit into one entry of the log. */
 static void after_step(struct feature_ctx *c)
 {
@@ -104,6 +116,7 @@ static void after_step(struct feature_ctx *c)
 	if (!d->ticked || !d->running.count)
 		return;
 
+	bool has_room = has_room_for_steps(d, orch);
 	struct store *draft = store_draft_new(orch->s);
 	MAP_FOREACH(&d->running, e) {
 		struct md_release *r = store_tx_edit(orch->tx, STORE_RELEASE, e->key);
@@ -121,7 +134,7 @@ static void after_step(struct feature_ctx *c)
 			.rng = orch->rng,
 			.stack = r->stack,
 		};
-		if (!started)
+		if (!started && has_room)
 			started = release_start(&st, r, release_plan(orch->s, r));
 		release_conclude(r, orch->now);
 	}

@@ -6,8 +6,12 @@
 #include "control/manager/dispatcher/readiness.h"
 #include "control/manager/feature/feature.h"
 #include "control/manager/store/availability.h"
+#include "control/manager/store/size.h"
 #include "control/model/objects/service.h"
 #include "control/model/wire/too_old.h"
+
+/* A step writes this much of nodes, of statuses, and of acknowledgements, and one object more. The rest waits for the next. */
+constexpr size_t WRITE_BYTES = 1 << 20;
 
 /* Counts the nodes that the leader misses, and decides whether it suspects itself. */
 static struct presence_now survey(struct disp *d, int64_t now)
@@ -291,32 +295,77 @@ bool disp_pending(const struct disp *d)
 	return !d->stepping && (d->wake || d->statuses.len || d->dirty.count);
 }
 
+/* May the step write this object too? since: the transaction's bytes when the writes of its kind began. */
+static bool has_room(struct store_tx *tx, size_t since, enum store_kind k, const char *id)
+{
+	return store_tx_bytes(tx) - since < WRITE_BYTES &&
+	       store_tx_takes(tx, store_object_bytes(store_tx_base(tx), k, id));
+}
+
+static void write_statuses(struct disp *d, struct store_tx *tx)
+{
+	size_t since = store_tx_bytes(tx);
+	size_t reported = 0;
+
+	for (d->in_flight = 0; d->in_flight < d->statuses.len && reported < WRITE_BYTES; d->in_flight++) {
+		const struct pending_status *p = &d->statuses.data[d->in_flight];
+		if (!has_room(tx, since, STORE_TASK, p->task.s))
+			return;
+		write_status(p, tx);
+		reported += encoded_bytes(&md_task_status_schema, &p->status);
+	}
+}
+
+/* Returns NULL if the task is gone, or has to wait for the next step. */
+static struct md_task *edit_if_room(struct disp *d, struct store_tx *tx, size_t since, const char *id)
+{
+	if (has_room(tx, since, STORE_TASK, id))
+		return store_tx_edit(tx, STORE_TASK, id);
+
+	d->wake = true;
+	return NULL;
+}
+
+/* A node's edit counts as it is stored, so its new description is added. Returns the bytes of that. */
+static size_t write_node_if_room(struct disp *d, struct session *s, struct store_tx *tx, size_t described)
+{
+	if (described >= WRITE_BYTES || !has_room(tx, 0, STORE_NODE, s->node.s)) {
+		s->news_in_flight = false;
+		d->wake = true;
+		return 0;
+	}
+
+	write_node(d, s, tx);
+	return s->desc ? encoded_bytes(&md_node_description_schema, s->desc) : 0;
+}
+
 int64_t disp_step(struct disp *d, struct store_tx *tx, int64_t now)
 {
 	d->wake = false;
 	d->stepping = true;
 	struct presence_now in = survey(d, now);
 	int64_t next = d->doubts ? d->doubt.until : INT64_MAX;
+	size_t described = 0;
 	MAP_FOREACH(&d->sessions, e) {
 		int64_t at = liveness(d, e->value, in);
 		next = at < next ? at : next;
-		write_node(d, e->value, tx);
+		described += write_node_if_room(d, e->value, tx, described);
 	}
-	d->in_flight = d->statuses.len;
-	for (size_t i = 0; i < d->in_flight; i++)
-		write_status(&d->statuses.data[i], tx);
+	write_statuses(d, tx);
 	disp_refresh(d);
+
+	size_t since = store_tx_bytes(tx);
 	MAP_FOREACH(&d->draining, e) {
 		const struct md_task *t = store_get(d->store, STORE_TASK, e->key);
 		if (!t || !is_drained(d, t))
 			continue;
-		struct md_task *edit = store_tx_edit(tx, STORE_TASK, e->key);
+		struct md_task *edit = edit_if_room(d, tx, since, e->key);
 		if (edit)
 			edit->drained = true;
 	}
 	MAP_FOREACH(&d->unknown, e) {
 		const struct md_task *t = store_get(d->store, STORE_TASK, e->key);
-		struct md_task *edit = t && is_known(d, t) ? store_tx_edit(tx, STORE_TASK, e->key) : NULL;
+		struct md_task *edit = t && is_known(d, t) ? edit_if_room(d, tx, since, e->key) : NULL;
 		if (edit)
 			edit->known = true;
 	}

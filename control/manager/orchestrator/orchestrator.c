@@ -9,6 +9,7 @@
 #include "control/manager/orchestrator/services/busy.h"
 #include "control/manager/orchestrator/services/reconcile.h"
 #include "control/manager/orchestrator/step/agenda.h"
+#include "control/manager/orchestrator/step/budget.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/tasks/leaving.h"
 #include "control/manager/orchestrator/tasks/pods.h"
@@ -412,13 +413,21 @@ static bool service_gone(struct orch *orch, const char *id)
 	       !store_tasks_of_service(orch->s, id).n;
 }
 
-static void check_service(struct orch *orch, const char *id)
+/* Adds the service to left_out if the step has no room for it. */
+static void check_service(struct orch *orch, const char *id, struct map *left_out)
 {
-	if (orch->budget < SLOT_BUDGET) {
-		orch_dirty(orch, id);
+	if (!budget_admits(orch, id)) {
+		ids_add(left_out, id);
 		return;
 	}
+	struct service_state *m = orch_service(orch, id);
+	if (oversized_waits(orch, m))
+		return;
+
+	const struct share share = share_begin(orch);
 	orch_reconcile(orch, id);
+	share_end(orch, &share);
+	oversized_note(orch, m);
 	if (!service_gone(orch, id))
 		return;
 	struct service_state *v = map_del(&orch->services, id);
@@ -433,7 +442,7 @@ static void check_service(struct orch *orch, const char *id)
  * Tries services again that found no free port or address. Room is checked before each, as the one before may have
  * taken the last.
  */
-static void check_unallocated(struct orch *orch, const struct map *checked)
+static void check_unallocated(struct orch *orch, const struct map *checked, struct map *left_out)
 {
 	CLEAN_VEC struct VEC(service_id) ids = { 0 };
 	MAP_FOREACH(&orch->unallocated, e) {
@@ -445,7 +454,7 @@ static void check_unallocated(struct orch *orch, const struct map *checked)
 		const char *id = ids.data[i].s;
 		const struct md_service *s = store_tx_get(orch->tx, STORE_SERVICE, id);
 		if (s && !map_has(checked, id) && alloc_service_room(orch->alloc, s))
-			check_service(orch, id);
+			check_service(orch, id, left_out);
 	}
 }
 
@@ -464,11 +473,19 @@ static void check_services(struct orch *orch)
 		else
 			orch_alarm(orch, v, v->wake);
 	}
+
+	struct map next = { 0 };
 	MAP_FOREACH(&dirty, e)
-		check_service(orch, e->key);
+		check_service(orch, e->key, &next);
 	if (orch->retry_waiting)
-		check_unallocated(orch, &dirty);
+		check_unallocated(orch, &dirty, &next);
 	map_fini(&dirty);
+
+	/* In the next step, the services that were left out come before those that have had their share. */
+	MAP_FOREACH(&orch->dirty, e)
+		ids_add(&next, e->key);
+	map_fini(&orch->dirty);
+	orch->dirty = next;
 }
 
 /* Alarms set by the former clock would be late, so all services are checked now. */
@@ -501,6 +518,7 @@ int64_t orch_step(struct orch *orch, struct store_tx *tx)
 		orch->retry_waiting = true;
 	}
 	orch->budget = STEP_BUDGET;
+	orch->overfilled_by = (service_id){ 0 };
 	orch->touched.len = 0;
 	map_fini(&orch->touched_ids);
 	CONTEXT_EACH(orch, c, step)
@@ -573,6 +591,7 @@ void orch_retry(struct orch *orch)
 	orch->touched.len = 0;
 	orch->retry_waiting = true;
 	orch->formers_at = 0;
+	oversized_set_aside(orch);
 	features_retry(orch);
 	/* Check all services again: struct service_state may reflect changes that were refused. */
 	STORE_EACH(orch->s, STORE_SERVICE, struct md_service, s)

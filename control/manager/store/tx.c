@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "base/core/mem.h"
+#include "control/manager/store/size.h"
 #include "control/manager/store/user.h"
 
 struct store_tx {
@@ -12,6 +13,7 @@ struct store_tx {
 	char *user;
 	struct map changes[STORE_KIND_MAX]; /* id -> struct store_change */
 	struct VEC(struct store_change *) order;
+	size_t measured, bytes; /* The first so many changes take these bytes. */
 };
 
 struct store_tx *store_tx_new(const struct store *s, int64_t now_ns)
@@ -85,6 +87,8 @@ static void change_drop(struct store_tx *tx, struct store_change *c)
 	for (size_t i = 0; i < tx->order.len; i++) {
 		if (tx->order.data[i] == c) {
 			vec_remove(&tx->order, i);
+			if (i < tx->measured)
+				tx->measured--;
 			break;
 		}
 	}
@@ -179,6 +183,23 @@ size_t store_tx_changes(struct store_tx *tx)
 	for (size_t i = 0; i < tx->order.len; i++)
 		n += changes_something(tx, tx->order.data[i]);
 	return n;
+}
+
+static size_t change_bytes(const struct store_tx *tx, const struct store_change *c)
+{
+	constexpr size_t header_bytes = 40;
+	if (c->op == STORE_OP_CREATE)
+		return header_bytes + encoded_bytes(store_kind_schema(c->kind), c->obj);
+	if (c->op == STORE_OP_UPDATE)
+		return header_bytes + store_object_bytes(tx->base, c->kind, c->id);
+	return header_bytes;
+}
+
+size_t store_tx_bytes(struct store_tx *tx)
+{
+	while (tx->measured < tx->order.len)
+		tx->bytes += change_bytes(tx, tx->order.data[tx->measured++]);
+	return tx->bytes;
 }
 
 const char *store_tx_newer(struct store_tx *tx)

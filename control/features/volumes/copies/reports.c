@@ -7,6 +7,7 @@
 #include "base/core/mem.h"
 #include "base/spec/folders.h"
 #include "control/features/volumes/copies/generations.h"
+#include "control/manager/store/size.h"
 #include "control/model/objects/node.h"
 #include "control/model/volumes/plugins.h"
 #include "control/model/volumes/stamp.h"
@@ -20,6 +21,7 @@
 #define SERVICES_MAX 256
 #define GENERATION_MAX (1ull << 53)
 #define SIZE_STEP (1 << 20)
+#define REPORT_BYTES (4 << 20) /* A step keeps this much room for the volumes of one report. */
 #define REMOVED_SERVICES_MAX 4 /* A copy keeps at most this many names of removed services. */
 
 struct report {
@@ -587,7 +589,7 @@ int64_t volume_reports_store(struct volume_reports *r, struct store_tx *tx)
 			continue;
 		}
 
-		if (p->due <= now && changed < CHANGES_MAX)
+		if (p->due <= now && changed < CHANGES_MAX && store_tx_takes(tx, REPORT_BYTES))
 			changed += store_report(tx, p, e->key);
 		if (p->shrunk || r->sweep)
 			map_put(&compared, e->key, p);

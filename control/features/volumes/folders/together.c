@@ -5,6 +5,7 @@
 #include "control/features/volumes/copies/copies.h"
 #include "control/features/volumes/copies/replicas.h"
 #include "control/manager/orchestrator/step/agenda.h"
+#include "control/manager/orchestrator/step/budget.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/model/labels/pod.h"
 #include "control/model/objects/node.h"
@@ -128,6 +129,8 @@ static void move_to(struct reconcile *rec, const struct md_volume *folder, const
 			continue;
 		}
 
+		if (budget_defers(rec->orch, rec->svc->meta.id))
+			return;
 		view_edit(rec, v)->replacement = MD_REPLACEMENT_MOVE;
 		orch_dirty(rec->orch, rec->svc->meta.id);
 	}

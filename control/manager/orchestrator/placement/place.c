@@ -5,6 +5,7 @@
 #include "control/manager/orchestrator/placement/home.h"
 #include "control/manager/orchestrator/placement/overlap.h"
 #include "control/manager/orchestrator/step/agenda.h"
+#include "control/manager/orchestrator/step/budget.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/step/view.h"
 #include "control/manager/orchestrator/tasks/apart.h"
@@ -205,8 +206,8 @@ static void wait_for_namesake(struct orch *orch, const struct md_service *svc, c
 	           CAUSE_AWAITS_NAMESAKE, why);
 }
 
-/* Places v[0..n), tasks of one spec. */
-static void place_group(struct orch *orch, const struct pick *v, size_t n)
+/* Places v[0..n), tasks of one spec. Returns how many of them the budget has let it try. */
+static size_t place_group(struct orch *orch, const struct pick *v, size_t n)
 {
 	const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, v[0].t->service.s);
 	const struct md_task *namesake = is_global(v[0].t) ? NULL : lost_namesake(orch, svc);
@@ -215,7 +216,8 @@ static void place_group(struct orch *orch, const struct pick *v, size_t n)
 	enum cause cause = CAUSE_OTHER;
 	char text[SCHED_TEXT_MAX] = "", detail[SCHED_TEXT_MAX] = "";
 	CLEAN_FREE char *message = NULL;
-	for (size_t i = 0; i < n && orch->budget > 0; i++) {
+	size_t i = 0;
+	for (; i < n && budget_covers(orch, v[i].t); i++) {
 		const char *id = v[i].t->meta.id;
 		if (!allocate(orch, store_tx_get(orch->tx, STORE_TASK, id)))
 			continue;
@@ -262,6 +264,7 @@ static void place_group(struct orch *orch, const struct pick *v, size_t n)
 		place_wait(orch, store_tx_get(orch->tx, STORE_TASK, id), MD_TASK_PENDING, message, cause, text);
 	}
 	sched_batch_free(batch);
+	return i;
 }
 
 /* ---- successors of tasks that still run ---- */
@@ -311,8 +314,8 @@ static void put_leaving(struct orch *orch, const struct md_task *old, const stru
 	sched_task_put(orch->sched, &leaving);
 }
 
-/* Places tasks of one spec. A successor may take the room of its own predecessor, since the two never run together. */
-static void place_spec(struct orch *orch, const struct pick *v, size_t n)
+/* As place_group. A successor may take the room of its own predecessor, since the two never run together. */
+static size_t place_spec(struct orch *orch, const struct pick *v, size_t n)
 {
 	CLEAN_MAP struct map olds = { 0 };
 	char key[SLOT_KEY_MAX];
@@ -320,19 +323,21 @@ static void place_spec(struct orch *orch, const struct pick *v, size_t n)
 	find_predecessors(orch, v, n, &olds);
 	MAP_FOREACH(&olds, e)
 		put_leaving(orch, e->value, like);
+	size_t tried = 0;
 	if (!olds.count || !task_needs_room(like))
-		place_group(orch, v, n);
+		tried = place_group(orch, v, n);
 	else
-		for (size_t i = 0; i < n; i++) {
+		for (size_t i = 0; i < n && tried == i; i++) {
 			const struct md_task *old = map_get(&olds, slot_key(v[i].t->slot, v[i].t->node.s, key));
 			if (old)
 				sched_task_del(orch->sched, old->meta.id);
-			place_group(orch, v + i, 1);
+			tried += place_group(orch, v + i, 1);
 			if (old)
 				put_leaving(orch, old, like);
 		}
 	MAP_FOREACH(&olds, e)
 		sched_task_put(orch->sched, e->value);
+	return tried;
 }
 
 /* Tries tasks of one spec that have found no node again, with the nodes that are a last resort. */
@@ -388,7 +393,7 @@ static void place_stop_first(struct orch *orch, const struct pick *v, size_t n)
 		return;
 	struct overlap o = { 0 };
 	bool surveyed = false;
-	for (size_t i = 0; i < n && orch->budget > 0; i++) {
+	for (size_t i = 0; i < n && budget_covers(orch, v[i].t); i++) {
 		const struct md_task *t = store_tx_get(orch->tx, STORE_TASK, v[i].t->meta.id);
 		if (t->status.state >= MD_TASK_ASSIGNED)
 			continue;
@@ -421,6 +426,20 @@ static void collect(struct orch *orch, struct map *from, size_t max, struct pick
 	}
 }
 
+/* Gives tasks of one spec their share of the step. Returns how many of them it has tried. */
+static size_t place_share(struct orch *orch, const struct pick *v, size_t n)
+{
+	if (!budget_covers(orch, v[0].t))
+		return 0;
+
+	const struct share share = share_begin(orch);
+	size_t tried = place_spec(orch, v, n);
+	place_last_resort(orch, v, tried);
+	place_stop_first(orch, v, tried);
+	share_end(orch, &share);
+	return tried;
+}
+
 void orch_place(struct orch *orch)
 {
 	bool asked = orch->retry_waiting;
@@ -435,18 +454,27 @@ void orch_place(struct orch *orch)
 	CLEAN_FREE struct pick *v = xcalloc(fresh + again, sizeof(*v));
 	orch->budget = STEP_BUDGET; /* a new budget, so that tasks created in this step are placed in it */
 	collect(orch, &orch->fresh, fresh, v, &n);
+	size_t first_waiting = n;
 	collect(orch, &orch->waiting, again, v, &n);
 	qsort_r(v, n, sizeof(*v), by_spec, orch);
-	for (size_t i = 0, j; i < n && orch->budget > 0; i = j) {
+
+	size_t unplaced = orch->fresh.count + orch->waiting.count;
+	bool cut_short = false;
+	for (size_t i = 0, j; i < n; i = j) {
 		for (j = i + 1; j < n && same_group(orch, v[i].t, v[j].t); j++)
 			;
-		place_spec(orch, v + i, j - i);
-		place_last_resort(orch, v + i, j - i);
-		place_stop_first(orch, v + i, j - i);
+		size_t end = i + place_share(orch, v + i, j - i);
+		cut_short |= end < j;
+		for (size_t k = end; k < j; k++)
+			if (v[k].order >= first_waiting)
+				orch->retries++; /* It is still among the first that wait. */
 	}
+	bool placed_some = orch->fresh.count + orch->waiting.count < unplaced;
+
 	bool pods = orch->pods.count > 0;
 	map_fini(&orch->pods);
-	/* Tasks beyond the budget are tried in the next step, and those that a pod's first task has left behind. */
-	orch->retry_waiting = (again && orch->budget <= 0) || (pods && !all) || orch->pods_move;
+	/* All are tried again while the budget holds placements up, and if a pod's first task has left others behind. */
+	orch->retry_waiting =
+		(again && placed_some && (cut_short || orch->budget <= 0)) || (pods && !all) || orch->pods_move;
 	orch->pods_move = false;
 }

@@ -5,6 +5,7 @@
 #include "control/manager/orchestrator/services/rebalance.h"
 #include "control/manager/orchestrator/services/timed.h"
 #include "control/manager/orchestrator/step/agenda.h"
+#include "control/manager/orchestrator/step/budget.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/tasks/leaving.h"
 #include "control/manager/orchestrator/tasks/lost.h"
@@ -62,6 +63,11 @@ static int by_number(const void *x, const void *y)
 /* A slot whose task has to wait stays as a surplus. first may be NULL. */
 static void remove_slot(struct reconcile *rec, struct slot *s, enum md_stop_cause cause, const struct md_task *first)
 {
+	if (budget_defers(rec->orch, rec->m->id)) {
+		s->surplus = true;
+		return;
+	}
+
 	const struct stop stop = { cause, .first = first };
 	for (struct view *v = s->v; v < s->v + s->n; v++)
 		if (!v->deleted && task_started(v->t) && view_ask(rec, v, stop).reason)
@@ -85,10 +91,8 @@ static bool remove_slots(struct reconcile *rec, const struct rank *r, size_t n)
 
 	bool members = md_is_stateful(&rec->svc->spec.labels);
 	for (size_t i = 0; i < n; i++) {
-		if (rec->orch->budget <= 0) {
-			orch_dirty(rec->orch, rec->m->id);
+		if (budget_defers(rec->orch, rec->m->id))
 			return false;
-		}
 		remove_slot(rec, r[members ? n - 1 - i : i].s, MD_STOP_SCALE, first);
 	}
 	return true;
@@ -142,10 +146,8 @@ static void scale_up(struct reconcile *rec, size_t missing)
 			continue;
 		if (md_slot_is_skipped(&rec->svc->spec.labels, num))
 			continue;
-		if (rec->orch->budget <= 0) {
-			orch_dirty(rec->orch, rec->m->id);
+		if (budget_defers(rec->orch, rec->m->id))
 			return;
-		}
 		struct slot fresh = { .num = num, .node = "" };
 		bool wait = i < rec->slots.len && rec->slots.data[i].num == num && still_stopping(&rec->slots.data[i]);
 		slot_create(rec, &fresh, wait ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
@@ -202,6 +204,9 @@ static struct slot *slot_of_node(struct reconcile *rec, const char *node)
 
 static void decide_node(struct reconcile *rec, struct slot *s)
 {
+	if (budget_defers(rec->orch, rec->m->id))
+		return;
+
 	const struct md_node *n = sched_node(rec->orch->sched, s->node);
 	if (lost_awaited(s->good) || lost_awaited(s->outdated) || lost_decide(rec, s) == LOST_KEEP ||
 	    leaving_holds(rec, s)) {
@@ -226,10 +231,8 @@ static size_t new_nodes(struct reconcile *rec, bool job)
 		const struct slot *s = n ? slot_of_node(rec, n->meta.id) : NULL;
 		if (!node_takes(rec, n) || (s && (s->live || !job)))
 			continue;
-		if (rec->orch->budget <= 0) {
-			orch_dirty(rec->orch, rec->m->id);
+		if (budget_defers(rec->orch, rec->m->id))
 			return n_new;
-		}
 		struct slot fresh = { .node = n->meta.id };
 		slot_create(rec, &fresh, s && still_stopping(s) ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
 		n_new++;
@@ -282,8 +285,11 @@ static void check_iteration(struct reconcile *rec)
 	rec->svc = e;
 }
 
-/* timed: earlier runs are kept as history, and one that still goes on ends by itself unless a new one has begun. */
-static void drop_old_runs(struct reconcile *rec, bool timed)
+/*
+ * timed: earlier runs are kept as history, and one that still goes on ends by itself unless a new one has begun.
+ * Returns false if the step has no room for all.
+ */
+static bool drop_old_runs(struct reconcile *rec, bool timed)
 {
 	const struct md_job_status *j = rec->svc->job_status;
 	for (size_t i = 0; i < rec->slots.len; i++) {
@@ -292,6 +298,8 @@ static void drop_old_runs(struct reconcile *rec, bool timed)
 			struct view *v = &s->v[k];
 			if (v->deleted || iteration_of(v->t) == j->iteration.index)
 				continue;
+			if (budget_defers(rec->orch, rec->m->id))
+				return false;
 			if (!timed)
 				view_force(rec, v, MD_STOP_JOB, MD_TASK_REMOVE);
 			else if (j->clock == MD_JOB_RUNS && md_task_wanted(v->t))
@@ -301,6 +309,7 @@ static void drop_old_runs(struct reconcile *rec, bool timed)
 		if (!s->live)
 			s->last = s->good = s->outdated = s->stranded = NULL;
 	}
+	return true;
 }
 
 /* A node that returns may report a success when the task has a successor already. One that runs is not interrupted. */
@@ -349,6 +358,8 @@ static bool replicated_job(struct reconcile *rec)
 		struct slot *s = &rec->slots.data[i];
 		if (!s->live)
 			continue;
+		if (budget_defers(rec->orch, rec->m->id))
+			return true;
 		taken++;
 		if (slot_unknown(rec, s)) {
 			unknown = true;
@@ -371,6 +382,8 @@ static bool global_job(struct reconcile *rec)
 	bool active = false;
 	for (size_t i = 0; i < rec->slots.len; i++) {
 		struct slot *s = &rec->slots.data[i];
+		if (budget_defers(rec->orch, rec->m->id))
+			return true;
 		if (slot_complete(rec, s) || slot_unknown(rec, s)) {
 			(void)retire_others(rec, s, NULL, NULL);
 		} else if (s->live) {
@@ -414,7 +427,7 @@ static bool run_is_sound(const struct reconcile *rec)
 /* Creates no task, and stops those that have not begun. */
 static void wind_down(struct reconcile *rec)
 {
-	for (size_t i = 0; i < rec->slots.len; i++) {
+	for (size_t i = 0; i < rec->slots.len && !budget_defers(rec->orch, rec->m->id); i++) {
 		struct slot *s = &rec->slots.data[i];
 		bool stays = s->good ? is_under_way(s->good->t)
 		                     : lost_awaited(s->stranded) || lost_decide(rec, s) == LOST_KEEP;
@@ -428,7 +441,8 @@ void job_decide(struct reconcile *rec)
 	struct md_cron c;
 	bool timed = !md_cron_parse(&rec->svc->spec.labels, &c, NULL) && c.timed, busy;
 	check_iteration(rec);
-	drop_old_runs(rec, timed);
+	if (!drop_old_runs(rec, timed))
+		return;
 	if (rec->svc->job_status->clock == MD_JOB_CANCELLED && !run_is_sound(rec)) {
 		wind_down(rec);
 		return;

@@ -131,7 +131,10 @@ void orch_reconcile(struct orch *orch, const char *id)
 	if (!job)
 		update_before(&rec);
 	uint64_t version = rec.svc->spec_version.index;
-	slots_sort_out(&rec);
+	if (!slots_sort_out(&rec)) {
+		reconcile_fini(&rec);
+		return;
+	}
 	update_check_reach(&rec);
 	/* If a failure has just rolled the service back, the next step decides with the previous spec. */
 	if (rec.svc->spec_version.index == version) {

@@ -6,6 +6,7 @@
 #include "control/manager/orchestrator/placement/overlap.h"
 #include "control/manager/orchestrator/services/last_replica.h"
 #include "control/manager/orchestrator/step/agenda.h"
+#include "control/manager/orchestrator/step/budget.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/tasks/leaving.h"
 #include "control/manager/orchestrator/tasks/lost.h"
@@ -169,10 +170,12 @@ static void file_wanted(struct reconcile *rec, struct slot *s, struct view *v)
 	}
 }
 
-static void slot_sort_out(struct reconcile *rec, struct slot *s)
+static bool slot_sort_out(struct reconcile *rec, struct slot *s)
 {
 	for (size_t i = 0; i < s->n; i++) {
 		struct view *v = &s->v[i];
+		if (budget_defers(rec->orch, rec->m->id))
+			return false;
 		if (v->t->desired_state <= MD_TASK_RUNNING && md_task_ended(v->t))
 			retire_dead(rec, s, v);
 		/* After the clock was set back, the wait for a task that stops begins again (release_time). */
@@ -197,14 +200,17 @@ static void slot_sort_out(struct reconcile *rec, struct slot *s)
 		if (md_task_wanted(v->t))
 			file_wanted(rec, s, v);
 	}
+	return true;
 }
 
-void slots_sort_out(struct reconcile *rec)
+bool slots_sort_out(struct reconcile *rec)
 {
 	rec->match = sched_matcher_new(&rec->svc->spec.task);
 	lost_mark(rec);
 	for (size_t i = 0; i < rec->slots.len; i++)
-		slot_sort_out(rec, &rec->slots.data[i]);
+		if (!slot_sort_out(rec, &rec->slots.data[i]))
+			return false;
+	return true;
 }
 
 /* ---- decisions ---- */

@@ -20,8 +20,8 @@
 void reconcile_init(struct reconcile *rec, struct orch *orch, struct service_state *m, const struct md_service *svc,
                     const char *id);
 void reconcile_fini(struct reconcile *rec);
-/* Stops dead tasks, deletes those without a use, and fills in the fields of each slot. */
-void slots_sort_out(struct reconcile *rec);
+/* Stops dead tasks, deletes those without a use, and fills in the fields of each slot. False: the budget has ended first. */
+[[nodiscard]] bool slots_sort_out(struct reconcile *rec);
 /* Creates, starts and stops tasks of one slot. */
 void slot_decide(struct reconcile *rec, struct slot *s);
 /* Does an earlier task of the slot, which must stop, still run? */

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/orchestrator/step/agenda.h"
+#include "control/manager/orchestrator/step/budget.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/store/kept_tasks.h"
+#include "control/manager/store/size.h"
 
 static bool unplaced(const struct md_task *t)
 {
@@ -43,8 +45,11 @@ struct md_task *orch_edit_task(struct orch *orch, const char *id)
 {
 	bool again = map_has(&orch->touched_ids, id);
 	struct md_task *t = store_tx_edit(orch->tx, STORE_TASK, id);
-	if (!again)
-		orch_touch(orch, STORE_TASK, id, t->service.s);
+	if (again)
+		return t;
+
+	orch_touch(orch, STORE_TASK, id, t->service.s);
+	budget_charge(orch, store_object_bytes(orch->s, STORE_TASK, id));
 	return t;
 }
 
@@ -59,10 +64,12 @@ void orch_delete_task(struct orch *orch, const char *which)
 
 	if (!map_has(&orch->touched_ids, id))
 		orch_touch(orch, STORE_TASK, id, t->service.s);
-	if (keeper)
+	if (keeper) {
+		budget_charge(orch, store_object_bytes(orch->s, STORE_TASK, id));
 		task_keep(store_tx_edit(orch->tx, STORE_TASK, id), keeper);
-	else
+	} else {
 		store_tx_delete(orch->tx, STORE_TASK, id);
+	}
 	orch_drop_task(orch, id);
 }
 

@@ -20,9 +20,11 @@
 #include "control/manager/store/store.h"
 #include "control/model/labels/labels.h"
 
-/* Objects that one step may change, to keep commands small; the rest waits for the next step. */
-#define STEP_BUDGET 1000
-/* Objects that one slot may change. A service is not checked with less left. */
+/* What one step may change, to keep commands small; the rest waits for the next step. An object costs 1 for each KiB begun. */
+#define STEP_BUDGET 1250
+/* One service gets this much of it. */
+#define SERVICE_BUDGET 1000
+/* Small objects that one slot may change. A service is not checked with less left. */
 #define SLOT_BUDGET 4
 /* A new task waits for the old one to stop at most this long, plus twice its grace period. */
 #define OLD_TASK_PATIENCE (60 * NS_PER_SEC)
@@ -46,7 +48,12 @@ struct service_state {
 	int64_t wake;      /* when to check it again */
 	int64_t queued;    /* its earliest entry in orch.alarms */
 	char *alloc_error; /* why it has no ports or VIPs; its tasks show it */
-	struct map slots;  /* slot key -> struct slot_restarts; only for policies with max attempts */
+	/* Its last changes were too large for a command. It is not checked until then, unless its version changes. */
+	struct oversized {
+		int64_t until; /* 0: they have fitted */
+		uint64_t version;
+	} oversized;
+	struct map slots; /* slot key -> struct slot_restarts; only for policies with max attempts */
 	/* the newest task of which it is known whether it listens */
 	struct listened {
 		bool known;
@@ -110,6 +117,7 @@ struct orch {
 	struct store_tx *tx;
 	int64_t now;
 	long budget;
+	service_id overfilled_by; /* Its changes have made the command too large. It may be empty. */
 };
 
 /* CONTEXT_EACH(b, c, step) c->feature->step(c); */

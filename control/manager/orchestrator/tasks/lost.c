@@ -2,6 +2,7 @@
 #include "control/manager/orchestrator/tasks/lost.h"
 
 #include "control/manager/orchestrator/step/agenda.h"
+#include "control/manager/orchestrator/step/budget.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/step/view.h"
 #include "control/manager/orchestrator/tasks/restart.h"
@@ -157,6 +158,8 @@ static void note_single(struct reconcile *rec, struct view *v, bool unheard)
 	if (unheard && md_service_wanted(rec->svc) > 1)
 		single = was_single(rec->orch, rec->svc, v->t);
 	if (single == v->t->was_single || store_level(rec->orch->s) < STORE_LEVEL_DATA)
+		return;
+	if (budget_defers(rec->orch, rec->m->id))
 		return;
 
 	struct md_task *e = orch_edit_task(rec->orch, v->t->meta.id);

@@ -4,10 +4,12 @@
 #include <netinet/in.h>
 
 #include "control/manager/orchestrator/step/agenda.h"
+#include "control/manager/orchestrator/step/budget.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/tasks/member_ports.h"
 #include "control/manager/orchestrator/tasks/members.h"
 #include "control/manager/orchestrator/tasks/pods.h"
+#include "control/manager/store/size.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
 #include "control/model/labels/stateful.h"
@@ -95,6 +97,7 @@ struct md_task *orch_new_task(struct orch *orch, const struct md_service *svc, u
 {
 	char id[MESH_ID_LEN + 1];
 	mesh_id_make(orch->rng, id);
+	size_t bytes_before = store_tx_bytes(orch->tx);
 	struct md_task *t = store_tx_create(orch->tx, STORE_TASK, id);
 	orch_touch(orch, STORE_TASK, id, svc->meta.id);
 	sch_copy(&md_task_spec_schema, &t->spec, &svc->spec.task);
@@ -126,6 +129,7 @@ struct md_task *orch_new_task(struct orch *orch, const struct md_service *svc, u
 		await_listeners(earlier, t);
 	member_follow(orch, t);
 	ids_add(&orch->fresh, id);
+	budget_charge(orch, store_tx_bytes(orch->tx) - bytes_before);
 	return t;
 }
 
