@@ -21,11 +21,11 @@ struct request {
 
 static const struct mesh_err no_leader = { MESH_E_NO_LEADER, "no manager of the swarm can be reached from this node" };
 
-void rpc_session_send(struct net_conn *conn, enum wire_kind kind, const void *msg)
+bool rpc_session_send(struct net_conn *conn, enum wire_kind kind, const void *msg)
 {
 	CLEAN_BUF struct buf b = { 0 };
 	wire_encode(kind, wire_schema(kind), msg, &b);
-	(void)net_send(conn, NET_SESSION, 0, b.data, b.len); /* it overtakes a full queue */
+	return net_send(conn, NET_SESSION, 0, b.data, b.len); /* it overtakes a full queue */
 }
 
 static bool takes(const struct rpc_leader *l, enum wire_kind kind)

@@ -21,7 +21,8 @@ void rpc_leader_lost(struct rpc_leader *l);
 void rpc_leader_ran(struct rpc_leader *l, const struct wire_ran *answer);
 void rpc_leader_found(struct rpc_leader *l, const struct wire_found *answer);
 /* Sends a message of a session, from either end. */
-void rpc_session_send(struct net_conn *conn, enum wire_kind kind, const void *msg);
+/* Returns false if the queue is full now, as net_send does. */
+bool rpc_session_send(struct net_conn *conn, enum wire_kind kind, const void *msg);
 
 /* ---- for everyone ---- */
 

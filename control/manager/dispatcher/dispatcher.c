@@ -418,6 +418,7 @@ static struct item *item_new(const struct disp *d, const char *key)
 	CLEAN_BUF struct buf b = { 0 };
 	sch_encode(i->list->schema, i->change, &b);
 	i->sig = hash64(b.data, b.len);
+	i->bytes = b.len;
 	return i;
 }
 

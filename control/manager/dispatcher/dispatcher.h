@@ -79,7 +79,9 @@ void disp_settled(struct disp *d, bool applied);
 
 /* The next message for a node, or false. The caller sends it and clears it (sch_clear). */
 bool disp_next(struct disp *d, node_id *node, struct wire_assign *out);
-/* The node's connection has sent its queue. After a message with megabytes of configs, the next one waits for this. */
+/* The queue of the node's connection is full, so its next message waits for disp_drained. */
+void disp_congested(struct disp *d, const char *node);
+/* The node's connection has sent its queue. */
 void disp_drained(struct disp *d, const char *node);
 
 /* Have all live nodes acknowledged everything that they are to have? */

@@ -15,6 +15,7 @@ struct item {
 	void *change;
 	bool serves;  /* an endpoint that is SERVING, or would be if it were ready */
 	uint64_t sig; /* hash of its encoding */
+	size_t bytes; /* of its encoding */
 	bool served;  /* an endpoint that has been SERVING */
 };
 
@@ -43,6 +44,7 @@ struct session { /* one for every node of the store, connected or not */
 	uint64_t version, acked;
 	uint64_t whole;               /* version of the last part of the last whole state */
 	bool parts;                   /* more of it follow */
+	bool unfinished;              /* its last message has said that more follow */
 	bool waits;                   /* for disp_drained */
 	struct map sent;              /* key -> struct sent */
 	struct VEC(struct gone) gone; /* removals to be acknowledged, oldest first */

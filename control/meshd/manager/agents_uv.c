@@ -46,11 +46,10 @@ enum mux_sent agents_send(void *arg, const char *node, uint16_t type, uint32_t i
 	return peers_send(mgr->peers, mgr->relayed_by, PEER_RELAY, &f) ? MUX_SENT : MUX_UNREACHABLE;
 }
 
-void manager_send(struct manager *mgr, const char *node, enum wire_kind kind, const void *msg)
+bool manager_send(struct manager *mgr, const char *node, enum wire_kind kind, const void *msg)
 {
 	const struct agent_session *s = map_get(&mgr->sessions, node);
-	if (s)
-		rpc_session_send(s->conn, kind, msg);
+	return !s || rpc_session_send(s->conn, kind, msg);
 }
 
 static void fill_welcome(struct manager *mgr, struct wire_welcome *w)

@@ -9,6 +9,7 @@
 #include "control/loop/loop_time.h"
 #include "base/core/mem.h"
 #include "control/effects/jobs.h"
+#include "control/manager/dispatcher/task_size.h"
 #include "control/manager/orchestrator/services/busy.h"
 #include "control/manager/orchestrator/tasks/lost.h"
 #include "control/manager/orchestrator/placement/room.h"
@@ -24,6 +25,8 @@
 #define PIECE 500            /* tasks */
 #define BUSY (5 * NS_PER_MS) /* in one turn of the loop, with what can go on in the next one */
 #define CLOCK_CHECK (30 * NS_PER_SEC)
+
+static_assert(TASK_MESSAGE_BYTES_MAX < NET_FRAME_MAX);
 
 static void on_timer(uv_timer_t *t);
 static void migrate(struct manager *mgr);
@@ -82,7 +85,8 @@ static void flush(struct manager *mgr)
 	turn_begin(&piece, "tell nodes", NULL);
 	moves_tell(mgr); /* first, because a node starts no task on a volume whose last pass it believes to run */
 	while ((mgr->tells = disp_next(mgr->disp, &node, &a))) {
-		manager_send(mgr, node.s, WIRE_ASSIGN, &a);
+		if (!manager_send(mgr, node.s, WIRE_ASSIGN, &a))
+			disp_congested(mgr->disp, node.s);
 		sch_clear(&wire_assign_schema, &a);
 		if (turns_busy() > BUSY)
 			break;

@@ -31,7 +31,8 @@ uint64_t manager_leader(const struct manager *mgr); /* the leader's Raft id; 0: 
 /* Takes tx. */
 void manager_commit(struct manager *mgr, struct store_tx *tx, api_done done, void *arg);
 /* Sends a message to a node, if that has a session with this manager. */
-void manager_send(struct manager *mgr, const char *node, enum wire_kind kind, const void *msg);
+/* Returns false if the queue of its connection is full now. */
+bool manager_send(struct manager *mgr, const char *node, enum wire_kind kind, const void *msg);
 /* Its streams to nodes. */
 struct mux *manager_mux(struct manager *mgr);
 /* As rpc_ask. */

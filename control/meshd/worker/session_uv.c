@@ -9,6 +9,7 @@
 #include "base/os/log.h"
 #include "base/core/mem.h"
 #include "base/core/version.h"
+#include "control/manager/store/size.h"
 #include "control/manager/store/store.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/node/address.h"
@@ -33,6 +34,7 @@
 #define SILENT_BEATS_ALONE 10  /* with one manager: a new connection is sooner than TCP's next retransmission */
 #define LEADERLESS_MS 5000     /* longer than an election, or a restart of the only manager's daemon */
 #define RETRY_CLONE_MS 2000    /* a clone goes on calling, so that each leader can name it */
+#define STATUS_BYTES (1 << 20) /* A message holds so much of statuses, and one more. */
 #define VERSION_STAYS_MS 15000 /* a refusal for a version stays the reason while the other managers are tried */
 
 struct session {
@@ -151,6 +153,27 @@ static void take_joining(struct meshd *m, bool joining)
 		log_warn("cannot save the state of the join reason=\"%s\"", err.msg);
 }
 
+static void send_statuses(struct session *s)
+{
+	SCH_LOCAL(wire_status, part);
+	size_t bytes = 0;
+
+	MAP_FOREACH(&s->statuses, e) {
+		struct wire_task_status *t = LIST_ADD(&part.tasks);
+		mesh_id_set(t->task.s, e->key);
+		sch_copy(&md_task_status_schema, &t->status, e->value);
+		bytes += sizeof(t->task) + encoded_bytes(&md_task_status_schema, &t->status);
+		if (bytes < STATUS_BYTES)
+			continue;
+
+		send_message(s, WIRE_STATUS, &part);
+		sch_clear(&wire_status_schema, &part);
+		bytes = 0;
+	}
+	if (part.tasks.n)
+		send_message(s, WIRE_STATUS, &part);
+}
+
 static void on_welcome(struct session *s, const struct wire_welcome *w)
 {
 	struct meshd *m = s->m;
@@ -182,15 +205,7 @@ static void on_welcome(struct session *s, const struct wire_welcome *w)
 	s->beat_ms = (uint64_t)(w->heartbeat_ns / NS_PER_MS);
 	uv_timer_start(&s->beat, on_timer, s->beat_ms, s->beat_ms);
 	network_start(m->network);
-	struct wire_status all = { 0 };
-	MAP_FOREACH(&s->statuses, e) {
-		struct wire_task_status *t = LIST_ADD(&all.tasks);
-		mesh_id_set(t->task.s, e->key);
-		sch_copy(&md_task_status_schema, &t->status, e->value);
-	}
-	if (all.tasks.n)
-		send_message(s, WIRE_STATUS, &all);
-	sch_clear(&wire_status_schema, &all);
+	send_statuses(s);
 	if (!s->ever_welcomed && !w->joining) {
 		s->ever_welcomed = true;
 		m->session_ops->on_first_welcome(m);

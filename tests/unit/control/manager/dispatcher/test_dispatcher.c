@@ -445,33 +445,6 @@ static void a_refused_step_is_put_together_again(void **state)
 }
 
 /* Placeholders in aliases: one that differs between tasks names the task, any other the service. */
-static void large_configs_wait_for_the_connection(void **state)
-{
-	struct world *w = *state;
-	struct store_tx *tx = begin(w);
-	struct md_config *c = store_tx_create(tx, STORE_CONFIG, id_of('c', 1));
-	str_set(&c->spec.name, "large");
-	c->spec.data = (struct bytes){ xcalloc(3 << 20, 1), 3 << 20 };
-	for (int n = 2; n <= 8; n++) {
-		add_task(tx, n, 2);
-		struct md_task *t = store_tx_edit(tx, STORE_TASK, id_of('t', n));
-		t->spec.container = sch_new(&md_container_spec_schema);
-		mesh_id_set(LIST_ADD(&t->spec.container->configs)->config.s, id_of('c', 1));
-		t->status.state = n <= 6 ? MD_TASK_ASSIGNED : MD_TASK_FAILED;
-	}
-	commit_tx(w->store, tx);
-	connect_node(w, 2);
-
-	size_t tasks = listen_to(w, 2).tasks;
-	assert_in_range(tasks, 2, 4);
-	assert_int_equal(listen_to(w, 2).tasks, 0);
-	for (int part = 0; part < 2; part++) { /* the tasks that have ended need no config */
-		disp_drained(w->d, id_of('n', 2));
-		tasks += listen_to(w, 2).tasks;
-	}
-	assert_int_equal(tasks, 7);
-}
-
 static void aliases_are_filled_in(void **state)
 {
 	struct world *w = *state;
@@ -729,7 +702,6 @@ int main(void)
 		T(an_order_waits_for_the_route_and_the_thumbprint),
 		T(a_stopped_task_leaves_a_former_address),
 		T(a_task_that_fails_leaves_none),
-		T(large_configs_wait_for_the_connection),
 		T(aliases_are_filled_in),
 		T(a_rule_names_the_own_stack_and_whole_pods),
 		T(tasks_change_while_it_learns_of_them),
