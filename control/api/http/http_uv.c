@@ -5,6 +5,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -69,6 +70,19 @@ static void drop_upload(struct req *r)
 	r->upload_fd = -1;
 }
 
+/* A tree can take 80 times the bytes of its text, which the arena of each thread that has parsed one would keep. */
+static void free_body(struct req *r)
+{
+	constexpr size_t large_bytes = 512 << 10;
+	bool has_large_tree = r->json && r->body.len >= large_bytes;
+
+	mesh_wipe(r->body.data, r->body.len);
+	buf_fini(&r->body);
+	json_decref(r->json);
+	if (has_large_tree)
+		malloc_trim(0);
+}
+
 void req_unref(struct req *r)
 {
 	if (--r->refs)
@@ -80,9 +94,7 @@ void req_unref(struct req *r)
 	if (r->response)
 		MHD_destroy_response(r->response);
 	drop_upload(r);
-	mesh_wipe(r->body.data, r->body.len);
-	buf_fini(&r->body);
-	json_decref(r->json);
+	free_body(r);
 	strs_clear(&r->warnings);
 	smap_clear(&r->headers);
 	for (int i = 0; i < REQ_ARGS; i++)

@@ -5,6 +5,7 @@
  */
 #include "base/core/mem.h"
 #include "control/api/http/http.h"
+#include "control/api/http/json_values.h"
 #include "control/blocking/work_uv.h"
 
 #define PARSED_HERE_MAX (64u << 10)
@@ -18,6 +19,8 @@ struct aside {
 
 static void parse(struct req *r)
 {
+	if (api_check_json_values(&r->body, &r->json_err))
+		return;
 	if (md_json_parse(r->body.data, r->body.len, &r->json, &r->json_err))
 		r->json = NULL;
 }

@@ -8,6 +8,7 @@
 #include "control/agent/task/pause.h"
 #include "control/api/common/body.h"
 #include "control/api/engine/containers.h"
+#include "control/api/http/json_values.h"
 #include "control/api/images/images.h"
 
 /* ---- commit and import ------------------------------------------------------------------------ */
@@ -127,7 +128,8 @@ void api_commit(struct req *r)
 		return;
 	JSON_CLEAN given = NULL; /* clients send null for none */
 	if (r->body.len &&
-	    gojson_read((char *)r->body.data, r->body.len, GO_OF(GO_STRUCT, body_commit), &given, &err)) {
+	    (api_check_json_values(&r->body, &err) ||
+	     gojson_read((char *)r->body.data, r->body.len, GO_OF(GO_STRUCT, body_commit), &given, &err))) {
 		req_fail(r, mesh_wrap(&err, MESH_E_INVALID, "invalid JSON"), &err);
 		return;
 	}

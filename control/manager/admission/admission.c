@@ -9,6 +9,7 @@
 #include "control/manager/admission/lan.h"
 #include "control/manager/admission/rpc_error.h"
 #include "control/manager/admission/service_spec.h"
+#include "control/manager/admission/sizes.h"
 #include "control/manager/admission/spec_faults.h"
 #include "control/manager/admission/stack_limits.h"
 #include "control/manager/feature/feature.h"
@@ -131,6 +132,8 @@ static int check_all(const struct admission *a, struct md_service_spec *spec, co
 	warn_of_labels(a, spec);
 	if (!rc)
 		rc = service_spec_resolve(a->store, spec, err);
+	if (!rc)
+		rc = admission_check_sizes(a->store, spec, old ? &old->spec : NULL, err);
 	if (!rc)
 		rc = check_limit(a, spec, old, all, err);
 	if (!rc)

@@ -7,6 +7,7 @@
 #include "base/core/mem.h"
 #include "control/api/mesh/why.h"
 #include "control/effects/jobs.h"
+#include "control/manager/store/size.h"
 #include "control/manager/swarm/tuning.h"
 #include "control/meshd/manager/backup.h"
 #include "control/meshd/manager/finds.h"
@@ -228,13 +229,30 @@ static void on_committed(void *arg, int status, uint64_t, const struct mesh_err 
 	c->done(c->arg, status, NULL, err);
 }
 
+static_assert(STORE_COMMAND_BYTES_MAX == RAFT_ENTRY_BYTES_MAX);
+
+/* A command that is too large must not go to the leader: it could exceed a frame, and end the connection. */
+static int encode_command(struct store_tx *tx, struct buf *cmd, struct mesh_err *err)
+{
+	store_tx_encode(tx, cmd);
+	size_t bytes = cmd->len;
+	if (bytes <= STORE_COMMAND_BYTES_MAX)
+		return 0;
+
+	buf_fini_secret(cmd);
+	return mesh_fail(
+		err, MESH_E_INVALID,
+		"the change takes %zu KiB, and may take %zu KiB: make its objects smaller, or change fewer at once",
+		bytes >> 10, STORE_COMMAND_BYTES_MAX >> 10);
+}
+
 void manager_commit(struct manager *mgr, struct store_tx *tx, api_done done, void *arg)
 {
 	struct buf cmd = { 0 };
 	struct mesh_err err = { 0 };
 	int rc = members_all_know(mgr, tx, &err);
 	if (!rc)
-		store_tx_encode(tx, &cmd);
+		rc = encode_command(tx, &cmd, &err);
 	store_tx_free(tx);
 	if (rc) {
 		done(arg, rc, NULL, &err);

@@ -32,6 +32,25 @@ def test_input_over_a_limit_is_a_4xx(lab: Any) -> None:
     assert "16777216" in lab.meshctl(1, "ban", "--file", "-", stdin="2001:db8:aaaa:bbbb:cccc:dddd:eeee:ffff\n" * 420_000, rc=1).stderr
 
 
+def test_a_service_that_cannot_fit_is_refused(lab: Any) -> None:
+    assert "may have 1000000" in lab.meshctl(1, "service", "create", "-d", "--replicas", "1000000000", IMAGE, rc=1).stderr
+    status, answer = lab.raw(1, "POST", "/services/create", {"Name": "many", "Unknown": [0] * 1_000_000})
+    assert status == 400 and "JSON values, and may have 1000000" in answer["message"]
+    status, answer = lab.raw(1, "POST", "/configs/create", {"Name": "large", "Data": "eA==", "Labels": {"a": "x" * (9 << 20)}})
+    assert status == 400 and "may take 8192 KiB" in answer["message"]
+    assert lab.get(1, "/services") == []
+
+
+def test_the_memory_of_many_json_values_is_given_back(lab: Any) -> None:
+    def memory_mb() -> int:
+        with open(f"/proc/{lab.pid(1)}/status") as f:
+            return int(re.findall(r"RssAnon:\s+(\d+)", f.read())[0]) >> 10
+
+    before = memory_mb()
+    assert lab.raw(1, "POST", "/services/create", {"Unknown": [{}] * 900_000})[0] == 400
+    wait_for(lambda: memory_mb() < before + 50, 10, "the daemon to free the request")
+
+
 def test_unknown_flags_and_values(lab, cli):
     assert "nonsense" in one_line(cli(lab, 1, "service", "create", "--nonsense", IMAGE, rc=None))
     assert cli(lab, 1, "service", "create", "--replicas", "x", IMAGE, rc=None).returncode
