@@ -107,6 +107,8 @@ enum cause : uint32_t {
 	CAUSE_MACHINE_ANSWERS,
 	/* A task waits for the end of a task of a removed service of the same name. */
 	CAUSE_AWAITS_NAMESAKE,
+	/* A node connects to the leader again and again, and none of its sessions lasts. */
+	CAUSE_SESSION_BREAKS,
 };
 
 /* Our child programs name a cause by a line of their standard error: this, and its number. */

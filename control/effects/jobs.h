@@ -47,6 +47,7 @@ struct feature_jobs {
 	size_t size;
 	bool every_pass;     /* its jobs follow from the orchestrator's steps */
 	bool rests_in_drill; /* It gets no pass during a drill (control/manager/store/restoring.h). */
+	bool outlasts_log;   /* It also gets passes while a write to the log hangs. Their transactions are dropped. */
 	/* Puts results into tx, and starts jobs. due is INT64_MAX when it begins. */
 	void (*pass)(struct runner *r, struct store_tx *tx);
 	/* Frees all its jobs. */
@@ -84,6 +85,8 @@ struct jobs *jobs_open(const struct jobs_env *env);
 void jobs_close(struct jobs *all);
 /* Returns when the next pass is due. jobs_settled must follow. */
 int64_t jobs_pass(struct jobs *all, struct store_tx *tx);
+/* This is for the time between those two calls, if it is long. The caller drops tx. */
+void jobs_pass_without_log(struct jobs *all, struct store_tx *tx);
 void jobs_settled(struct jobs *all, bool applied);
 void jobs_status(struct jobs *all, const struct wire_status *status);
 void jobs_check(const struct jobs *all, struct findings *out);

@@ -195,23 +195,37 @@ static void wake(const struct jobs *all)
 		all->env.wake_at(all->env.arg, next_due(all));
 }
 
-int64_t jobs_pass(struct jobs *all, struct store_tx *tx)
+/* Returns whether the runner has had a pass. */
+static bool pass_if_due(struct runner *r, struct store_tx *tx)
 {
 	int64_t now = store_tx_now(tx);
-	RUNNERS_EACH(all, r, pass) {
-		r->set_back = now < r->now;
-		if (r->due > now && !r->set_back && !r->hooks->every_pass)
-			continue;
-		r->now = now;
-		r->due = INT64_MAX;
-		if (r->hooks->rests_in_drill && restoring_is_drill(all->env.store))
-			continue;
-		r->in_tx = true;
-		if (r->hooks->posts)
-			webhooks_pass(r, tx);
-		r->hooks->pass(r, tx);
-	}
+	r->set_back = now < r->now;
+	if (r->due > now && !r->set_back && !r->hooks->every_pass)
+		return false;
+
+	r->now = now;
+	r->due = INT64_MAX;
+	if (r->hooks->rests_in_drill && restoring_is_drill(r->env->store))
+		return false;
+
+	if (r->hooks->posts)
+		webhooks_pass(r, tx);
+	r->hooks->pass(r, tx);
+	return true;
+}
+
+int64_t jobs_pass(struct jobs *all, struct store_tx *tx)
+{
+	RUNNERS_EACH(all, r, pass)
+		if (pass_if_due(r, tx))
+			r->in_tx = true;
 	return next_due(all);
+}
+
+void jobs_pass_without_log(struct jobs *all, struct store_tx *tx)
+{
+	RUNNERS_EACH(all, r, outlasts_log)
+		(void)pass_if_due(r, tx); /* Its next ordinary pass stores the result. */
 }
 
 void jobs_settled(struct jobs *all, bool applied)

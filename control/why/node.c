@@ -52,6 +52,11 @@ static void assess_presence(struct inquiry *q, const struct md_node *n)
 		finding_command(f, "meshctl node rm %s", host);
 		if (!manager)
 			finding_or(f);
+	} else if (n->status.cause == CAUSE_SESSION_BREAKS) {
+		f = why_add(q, FINDING_ERROR, FOUND_CONTROL,
+		            "its session with the leader keeps breaking, so changes of its tasks may not reach it");
+		finding_mend(f, "read the reason in the log of meshd on the node, and at \"node disconnected\" in the "
+		                "leader's");
 	} else if (n->manager && n->manager->reachability == MD_REACH_UNREACHABLE) {
 		f = why_add(q, FINDING_ERROR, FOUND_CONTROL, "the other managers do not reach this one at %s",
 		            n->manager->addr ? n->manager->addr : "");

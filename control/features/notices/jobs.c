@@ -270,6 +270,7 @@ static void on_event(struct runner *r, const struct store_event *ev)
 const struct feature_jobs notices_jobs = {
 	.size = sizeof(struct watch),
 	.rests_in_drill = true,
+	.outlasts_log = true,
 	.pass = pass,
 	.close = close_all,
 	.on_event = on_event,

@@ -507,6 +507,7 @@ void disp_connect(struct disp *d, const char *node, const char *addr, const stru
 	if (!s)
 		return;
 	forget_sent(s);
+	breaks_session_begins(&s->breaks, now);
 	s->is.connected = s->fresh = true;
 	s->waits = s->was_silent = false;
 	s->acked = 0;

@@ -4,6 +4,7 @@
 
 #include "base/os/clock.h"
 #include "base/core/mem.h"
+#include "control/manager/dispatcher/breaks.h"
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/dispatcher/presence.h"
 #include "control/manager/dispatcher/world.h"
@@ -33,6 +34,7 @@ struct gone {
 struct session { /* one for every node of the store, connected or not */
 	node_id node;
 	struct presence is;
+	struct breaks breaks;
 	bool fresh;
 	bool met;                   /* it has connected to this leader */
 	bool probed;                /* the other nodes are asked to probe it */

@@ -91,6 +91,8 @@ static int64_t liveness(struct disp *d, struct session *s, struct presence_now i
 	int64_t judged_at = probed ? presence_judge(&s->is, &d->config, &n->fence, in.now) : PRESENCE_NEVER;
 	disp_set_state(d, s, presence_traffic(&s->is));
 	readiness_follow_node(d, s);
+	int64_t lasted_at = breaks_step(&s->breaks, in.now);
+	next = lasted_at < next ? lasted_at : next;
 	return judged_at < next ? judged_at : next;
 }
 
@@ -102,6 +104,8 @@ static enum cause cause_of(const struct session *s, const struct md_node *n, int
 		return CAUSE_TOO_OLD;
 	if (state != MD_NODE_READY && s->is.answers && !s->is.left)
 		return CAUSE_MACHINE_ANSWERS;
+	if (state == MD_NODE_READY && breaks_recur(&s->breaks))
+		return CAUSE_SESSION_BREAKS;
 	return state == MD_NODE_DISCONNECTED ? CAUSE_NO_HEARTBEAT : CAUSE_OTHER;
 }
 
@@ -114,6 +118,8 @@ static char *message_of(const struct disp *d, const struct session *s, const str
 		(void)too_old_fail(&why, "refused: this node", NULL);
 		return xstrdup(why.msg);
 	}
+	if (cause_of(s, n, state) == CAUSE_SESSION_BREAKS)
+		return xstrdup("its session with the leader keeps breaking");
 	if (state == MD_NODE_DISCONNECTED && d->doubts)
 		return xasprintf(
 			"no heartbeat from most nodes; the leader suspects its own network, and waits up to %s",
@@ -149,7 +155,8 @@ static void write_node(const struct disp *d, struct session *s, struct store_tx 
 	/* A message of others, such as why the node was demoted, stays while its state does. */
 	enum cause cause = cause_of(s, n, want);
 	bool ours = n->status.cause == CAUSE_NO_HEARTBEAT || n->status.cause == CAUSE_TOO_OLD ||
-	            n->status.cause == CAUSE_MACHINE_ANSWERS || cause == CAUSE_MACHINE_ANSWERS;
+	            n->status.cause == CAUSE_MACHINE_ANSWERS || cause == CAUSE_MACHINE_ANSWERS ||
+	            n->status.cause == CAUSE_SESSION_BREAKS || cause == CAUSE_SESSION_BREAKS;
 	CLEAN_FREE char *message = want != n->status.state || ours || s->is.refused ? message_of(d, s, n, want) : NULL;
 	/* Fields that managers decide stay; the node's address, state and description are replaced. */
 	bool news = want != n->status.state ||

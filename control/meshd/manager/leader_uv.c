@@ -11,6 +11,7 @@
 #include "control/effects/jobs.h"
 #include "control/manager/dispatcher/task_size.h"
 #include "control/manager/orchestrator/services/busy.h"
+#include "control/manager/orchestrator/step/budget.h"
 #include "control/manager/orchestrator/tasks/lost.h"
 #include "control/manager/orchestrator/placement/room.h"
 #include "control/meshd/manager/manager.h"
@@ -22,6 +23,7 @@
 #include "control/model/wire/tasks.h"
 
 #define RETRY_MS 200
+#define WATCH_COMMIT_MS 1000
 #define PIECE 500            /* tasks */
 #define BUSY (5 * NS_PER_MS) /* in one turn of the loop, with what can go on in the next one */
 #define CLOCK_CHECK (30 * NS_PER_SEC)
@@ -47,8 +49,12 @@ static bool has_work(const struct manager *mgr)
 /* Starts the timer for the next deadline, or at once when there is work. */
 static void arm(struct manager *mgr)
 {
-	if (mgr->in_flight || mgr->closing)
+	if (mgr->closing)
 		return;
+	if (mgr->in_flight) {
+		uv_timer_start(&mgr->timer, on_timer, WATCH_COMMIT_MS, 0);
+		return;
+	}
 	if (has_work(mgr)) {
 		manager_kick(mgr);
 		return;
@@ -103,16 +109,19 @@ static void on_committed(void *arg, int status, uint64_t, const struct mesh_err 
 	disp_settled(mgr->disp, status == 0);
 	jobs_settled(mgr->jobs, status == 0);
 	if (status == 0) {
+		commits_succeeded(&mgr->commits);
 		flush(mgr);
 		arm(mgr);
 		return;
 	}
+	bool is_news = commits_refused(&mgr->commits, status, err);
 	orch_retry(mgr->orch);
 	if (status == MESH_E_OUT_OF_SEQUENCE || status == MESH_E_CONFLICT) {
 		manager_kick(mgr);
 		return;
 	}
-	log_error("cannot write to the log; trying again reason=\"%s\"", mesh_err_text(err, status));
+	if (is_news)
+		log_error("cannot write to the log; trying again reason=\"%s\"", mesh_err_text(err, status));
 	if (!mgr->closing)
 		uv_timer_start(&mgr->timer, on_timer, RETRY_MS, 0);
 }
@@ -191,8 +200,10 @@ static void decide(struct manager *mgr)
 		CLEAN_BUF struct buf cmd = { 0 };
 		store_tx_encode(tx, &cmd);
 		mgr->in_flight = true;
+		commits_proposed(&mgr->commits, turns_now());
 		raft_node_propose(mgr->raft, cmd.data, cmd.len, on_committed, mgr);
 	} else {
+		commits_succeeded(&mgr->commits);
 		disp_settled(mgr->disp, true);
 		jobs_settled(mgr->jobs, true);
 	}
@@ -215,6 +226,17 @@ static void rest(struct manager *mgr)
 	uv_timer_start(&mgr->timer, on_timer, (uint64_t)(busy / BUSY), 0);
 }
 
+/* No step follows one whose write hangs, but the owner must hear of that. */
+static void watch_commit(struct manager *mgr)
+{
+	if (commits_are_stuck(&mgr->commits, turns_now())) {
+		struct store_tx *tx = store_tx_new(mgr->store, clock_wall_ns());
+		jobs_pass_without_log(mgr->jobs, tx);
+		store_tx_free(tx);
+	}
+	arm(mgr);
+}
+
 static void on_timer(uv_timer_t *t)
 {
 	struct manager *mgr = CONTAINER_OF(t, struct manager, timer);
@@ -222,8 +244,12 @@ static void on_timer(uv_timer_t *t)
 		migrate(mgr);
 		return;
 	}
-	if (!mgr->orch || mgr->in_flight)
+	if (!mgr->orch)
 		return;
+	if (mgr->in_flight) {
+		watch_commit(mgr);
+		return;
+	}
 	if (mgr->knows)
 		decide(mgr);
 	else
@@ -290,6 +316,12 @@ bool manager_network_usage(const struct manager *mgr, const char *id, size_t *us
 void manager_check(const struct manager *mgr, struct findings *out)
 {
 	jobs_check(mgr ? mgr->jobs : NULL, out);
+	if (!mgr || !mgr->orch)
+		return;
+
+	CLEAN_STRS struct str_list oversized = { 0 };
+	oversized_names(mgr->orch, &oversized);
+	commits_check(&mgr->commits, &oversized, turns_now(), out);
 }
 
 bool manager_delivered(const struct manager *mgr)
@@ -351,6 +383,7 @@ static void begin_to_lead(struct manager *mgr)
 	orch_may_ask(mgr->orch);
 	orch_standby_ages(mgr->orch, &mgr->standby_ages);
 	mgr->knows = mgr->tells = false;
+	mgr->commits = (struct commits){ 0 };
 	store_watch(mgr->store, on_store, mgr);
 	mgr->jobs = open_jobs(mgr);
 	manager_set_synced(mgr);

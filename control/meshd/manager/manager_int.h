@@ -6,6 +6,7 @@
 #include "control/manager/orchestrator/orchestrator.h"
 #include "control/manager/store/standby_ages.h"
 #include "control/manager/swarm/joins.h"
+#include "control/meshd/manager/commits.h"
 #include "control/meshd/manager/peers.h"
 #include "control/rpc/relay.h"
 
@@ -41,6 +42,7 @@ struct manager {
 	struct mux *mux;
 	struct relay relay;
 	struct standby_ages standby_ages;
+	struct commits commits;      /* while leading */
 	struct joins joins;          /* while leading */
 	struct rpc_pending forwards; /* forward_uv.c */
 	struct rpc_pending tours;    /* hand_over_uv.c */

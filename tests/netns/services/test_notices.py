@@ -122,6 +122,51 @@ def test_the_only_manager_tells_of_its_full_disk(fresh_lab: Make) -> None:
         l.run(["umount", "-l", state])
 
 
+@pytest.mark.long
+def test_a_leader_whose_log_hangs_tells_of_it(fresh_lab: Make, tmp_path: Path) -> None:
+    l = fresh_lab(nodes=1)
+    raft, disk, kept = l.state(1) + "/raft", str(tmp_path / "disk"), str(tmp_path / "raft")
+    l.verb("stop", 1)
+    shutil.copytree(raft, kept)
+    l.run(["mkfs.ext4", "-q", disk, "200M"])
+    l.run(["mount", "-o", "loop", disk, raft])
+    try:
+        shutil.copytree(kept, raft, dirs_exist_ok=True)
+        l.verb("start", 1)
+        wait_for(lambda: l.get(1, "/nodes"), 20, "n1")
+        task, = l.create("--name", "web", IMAGE)
+        with Webhook(l.netns(0), l.client_addr) as hook:
+            l.meshctl(1, "swarm", "update", "--notify", hook.url)
+            l.run(["fsfreeze", "--freeze", raft])
+            l.meshctl(1, "kill", task["Status"]["ContainerStatus"]["ContainerID"])
+            assert "cannot commit" in hook.wait("error", "node n1")["Plain"]
+            assert "cannot commit" in l.meshctl(1, "why", rc=1).stdout
+
+            l.run(["fsfreeze", "--unfreeze", raft])
+            wait_for(lambda: [t for t in l.running("web") if t["ID"] != task["ID"]], 40, "a new task")
+            assert "cannot commit" not in l.meshctl(1, "why", rc=None).stdout
+    finally:
+        l.run(["fsfreeze", "--unfreeze", raft], rc=None)
+        l.verb("stop", 1)
+        l.run(["umount", "-l", raft])
+
+
+@pytest.mark.long
+def test_a_session_that_keeps_breaking_is_told(fresh_lab: Make) -> None:
+    l = fresh_lab(nodes=2, images=False)
+    with Webhook(l.netns(0), l.client_addr) as hook:
+        l.meshctl(1, "swarm", "update", "--notify", hook.url)
+
+        def break_session() -> list[tuple[str, str]]:
+            l.verb("kill", 2)
+            l.verb("start", 2)
+            return hook.told()
+
+        assert wait_for(break_session, 150, "a notice", every=3) == [("error", "node n2")]
+        assert "session with the leader keeps breaking" in hook.taken()[0]["Plain"]
+        assert "keeps breaking" in l.meshctl(1, "why", "n2", rc=1).stdout
+
+
 @pytest.mark.skipif(not shutil.which("ntfy"), reason="needs ntfy 2.10 or later, which Debian 12 lacks")
 def test_ntfy_shows_a_notice_as_text(fresh_lab: Make) -> None:
     l = fresh_lab(nodes=1, images=False)

@@ -444,6 +444,29 @@ static void a_refused_step_is_put_together_again(void **state)
 	assert_int_equal(task(w, 1)->status.state, MD_TASK_RUNNING);
 }
 
+/* Keeps a new session of n2 for so many seconds, and returns the cause in the node's status. */
+static enum cause after_session(struct world *w, int seconds)
+{
+	disp_disconnect(w->d, id_of('n', 2), true, w->now);
+	connect_node(w, 2);
+	for (int i = 0; i < seconds; i++) {
+		w->now += NS_PER_SEC;
+		disp_beat(w->d, id_of('n', 2), w->now);
+		step(w);
+	}
+	return ((const struct md_node *)store_get(w->store, STORE_NODE, id_of('n', 2)))->status.cause;
+}
+
+static void sessions_that_keep_breaking_are_noted(void **state)
+{
+	struct world *w = *state;
+	for (int i = 0; i < 5; i++)
+		assert_int_not_equal(after_session(w, 2), CAUSE_SESSION_BREAKS);
+	assert_int_equal(after_session(w, 29), CAUSE_SESSION_BREAKS);
+	assert_int_not_equal(after_session(w, 30), CAUSE_SESSION_BREAKS);
+	assert_int_not_equal(after_session(w, 2), CAUSE_SESSION_BREAKS);
+}
+
 /* Placeholders in aliases: one that differs between tasks names the task, any other the service. */
 static void aliases_are_filled_in(void **state)
 {
@@ -702,6 +725,7 @@ int main(void)
 		T(an_order_waits_for_the_route_and_the_thumbprint),
 		T(a_stopped_task_leaves_a_former_address),
 		T(a_task_that_fails_leaves_none),
+		T(sessions_that_keep_breaking_are_noted),
 		T(aliases_are_filled_in),
 		T(a_rule_names_the_own_stack_and_whole_pods),
 		T(tasks_change_while_it_learns_of_them),
