@@ -24,6 +24,7 @@ struct access_log {
 	/* The thread has these while writing is not empty. */
 	struct buf writing;
 	struct logw_conf conf;
+	struct logw_loss loss;
 	struct work w;
 };
 
@@ -34,9 +35,11 @@ static void write_run(struct work *w)
 	struct access_log *l = CONTAINER_OF(w, struct access_log, w);
 	CLEAN_FREE struct logw *out = xrealloc(NULL, sizeof(*out));
 	logw_open(out, &l->conf);
+	out->loss = l->loss;
 	logw_put(out, 0, (const char *)l->writing.data, l->writing.len, clock_wall_ns());
 	logw_flush(out);
 	l->conf.next = out->c.next;
+	l->loss = out->loss;
 	if (out->fd >= 0)
 		close(out->fd);
 }

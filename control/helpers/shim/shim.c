@@ -25,6 +25,7 @@
 #define N_CONN 4
 #define TERM_SPARE_MS 60000 /* Another init system waits its own time, and not the grace period. */
 #define DRAIN_MS 1000
+#define LOSS_RETRY_MS 1000
 #define LINGER_LOOK_MS 100
 #define LINGER_CALM_MS 1000   /* after the last connection: its reset may still be on the way */
 #define LINGER_SPARE_MS 10000 /* beyond the grace period, after which meshd resets connections */
@@ -391,8 +392,11 @@ static void drain(void)
 
 static void wait_for_end(void)
 {
-	while (g.phase != EXITED && !g.kill_at_ms)
-		wait_events(-1);
+	while (g.phase != EXITED && !g.kill_at_ms) {
+		wait_events(logw.loss.records ? LOSS_RETRY_MS : -1);
+		if (logw.loss.records)
+			logw_flush(&logw); /* A task that has fallen silent gets its mark too. */
+	}
 	while (g.phase != EXITED) {
 		if (clock_mono_ms() >= g.kill_at_ms)
 			monitor_ask(MONITOR_SIGNAL, SIGKILL, NULL);

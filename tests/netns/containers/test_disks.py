@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Callable
 
 import pytest
-from meshlab import IMAGES, Lab, wait_for
+from meshlab import IMAGE, IMAGES, Lab, wait_for
 from services import on_node
 
 pytestmark = pytest.mark.any_plane
@@ -173,3 +173,25 @@ def test_the_build_cache_goes_with_old_images(fresh_lab: Make, tmp_path: Path, r
 
     wait_for(lambda: not l.get(1, "/system/df")["BuildCache"], 30, f"the cache to go for {reason}")
     assert ".build" not in os.listdir(f"{l.state(1)}/images") and l.get(1, "/images/built:1/json")
+
+
+@pytest.mark.long
+def test_lines_that_a_full_disk_has_lost_leave_a_mark(fresh_lab: Make) -> None:
+    l = fresh_lab(nodes=1, init=False, images=False)
+    state = l.state(1)
+    l.verb("stop", 1)
+    l.run(["mount", "-t", "tmpfs", "-o", "size=100m", "disk", state])
+    try:
+        l.verb("start", 1)
+        l.load_images()
+        l.meshctl(1, "run", "-d", "--name", "talker", IMAGE, "sh", "-c", "trap 'seq 20000; sleep 1000' USR1; echo ready; while :; do sleep 0.1; done")
+        wait_for(lambda: "ready" in l.meshctl(1, "logs", "talker").stdout, 20, "the program")
+        l.run(["dd", "if=/dev/zero", f"of={state}/filler", "bs=1M"], rc=1)
+        l.meshctl(1, "kill", "-s", "USR1", "talker")
+        wait_for(lambda: re.search(r"sleep 1000$", l.meshctl(1, "top", "talker").stdout, re.M), 20, "its last line")
+        os.unlink(f"{state}/filler")
+        wait_for(lambda: "lines were lost here, because the disk was full" in l.meshctl(1, "logs", "talker").stderr, 20, "the mark")
+        l.meshctl(1, "rm", "-f", "talker")
+    finally:
+        l.verb("stop", 1)
+        l.run(["umount", "-l", state])

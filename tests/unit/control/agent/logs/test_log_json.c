@@ -7,6 +7,8 @@
 #include <cmocka.h>
 
 #include <jansson.h>
+#include <signal.h>
+#include <sys/resource.h>
 
 #include "base/core/mem.h"
 #include "control/agent/logs/log_file.h"
@@ -112,9 +114,91 @@ static void an_earlier_release_wrote_first(void **)
 	log_reader_close(&follower);
 }
 
+static void write_to_full_disk(int from, int to)
+{
+	int file = w.fd;
+	w.fd = open("/dev/full", O_WRONLY | O_CLOEXEC);
+	assert_true(w.fd >= 0);
+	write_lines(from, to);
+	close(w.fd);
+	w.fd = file;
+}
+
+static void lost_lines_leave_a_mark(void **)
+{
+	CLEAN_BUF struct buf text = { 0 };
+	reopen((struct logw_conf){ 0 });
+	write_lines(0, 1);
+	write_to_full_disk(1, 3);
+	write_to_full_disk(3, 4);
+	write_lines(4, 5);
+	write_to_full_disk(5, 6);
+	logw_flush(&w);
+
+	read_back(-1, &text);
+	assert_string_equal(buf_str(&text), "line 0\nmeshd: 3 lines were lost here, because the disk was full\n"
+	                                    "line 4\nmeshd: 1 line was lost here, because the disk was full\n");
+}
+
+static void the_mark_follows_half_a_record(void **)
+{
+	struct rlimit before;
+	struct log_reader r;
+	struct log_rec rec;
+	reopen((struct logw_conf){ .json = json, .next = 1 });
+	write_lines(0, 1);
+
+	signal(SIGXFSZ, SIG_IGN);
+	assert_int_equal(getrlimit(RLIMIT_FSIZE, &before), 0);
+	assert_int_equal(setrlimit(RLIMIT_FSIZE, &(struct rlimit){ (rlim_t)w.size * 5 / 2, before.rlim_max }), 0);
+	write_lines(1, 5);
+	assert_int_equal(setrlimit(RLIMIT_FSIZE, &before), 0);
+	write_lines(5, 6);
+
+	const struct {
+		uint64_t number;
+		const char *text;
+	} expected[] = { { 1, "line 0" }, { 2, "line 1" }, { 3, "meshd: 3 lines were lost" }, { 6, "line 5" } };
+	log_reader_open(&r, dir, json, -1);
+	for (size_t i = 0; i < ARRAY_SIZE(expected); i++) {
+		assert_true(log_reader_next(&r, &rec));
+		assert_int_equal(rec.number, expected[i].number);
+		assert_memory_equal(rec.text, expected[i].text, strlen(expected[i].text));
+	}
+	log_reader_close(&r);
+}
+
+static int rotate_without_room(void)
+{
+	close(logw_rotate(&w));
+	unlink(json);
+	return -1;
+}
+
+static void a_file_that_was_not_created_is_tried_again(void **)
+{
+	CLEAN_BUF struct buf text = { 0 };
+	reopen((struct logw_conf){ .json = json, .files = 2 });
+	write_lines(0, 1);
+	w.c.max = w.size + 1;
+	w.rotate = rotate_without_room;
+	write_lines(1, 2);
+	write_lines(2, 3);
+
+	w.rotate = NULL;
+	write_lines(3, 4);
+	read_back(-1, &text);
+	assert_string_equal(buf_str(&text),
+	                    "line 0\nmeshd: 2 lines were lost here, because the log could not be written\nline 3\n");
+}
+
 int main(void)
 {
-	const struct CMUnitTest tests[] = { LOG(records_are_dockers), LOG(any_bytes_come_back),
-		                            LOG(an_earlier_release_wrote_first) };
+	const struct CMUnitTest tests[] = { LOG(records_are_dockers),
+		                            LOG(any_bytes_come_back),
+		                            LOG(an_earlier_release_wrote_first),
+		                            LOG(lost_lines_leave_a_mark),
+		                            LOG(the_mark_follows_half_a_record),
+		                            LOG(a_file_that_was_not_created_is_tried_again) };
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
