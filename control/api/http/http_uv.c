@@ -70,16 +70,16 @@ static void drop_upload(struct req *r)
 	r->upload_fd = -1;
 }
 
-/* A tree can take 80 times the bytes of its text, which the arena of each thread that has parsed one would keep. */
+/* Parsed JSON can take 80 times the bytes of its text, which the arena of each thread that has parsed some would keep. */
 static void free_body(struct req *r)
 {
 	constexpr size_t large_bytes = 512 << 10;
-	bool has_large_tree = r->json && r->body.len >= large_bytes;
+	bool is_large = r->body.len >= large_bytes;
 
 	mesh_wipe(r->body.data, r->body.len);
 	buf_fini(&r->body);
 	json_decref(r->json);
-	if (has_large_tree)
+	if (is_large)
 		malloc_trim(0);
 }
 
