@@ -284,7 +284,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def reply(self, status: int, body: Any, stat: str = "") -> None:
         data = body if isinstance(body, bytes) else json.dumps(body).encode()
         self.send_response(status)
-        self.send_header("Api-Version", self.server.api_version)
+        is_from_proxy = status == 403 and isinstance(body, bytes)
+        if not is_from_proxy:
+            self.send_header("Api-Version", self.server.api_version)
         self.send_header("Ostype", "linux")
         self.send_header("Content-Type", "application/json")
         if stat:
