@@ -256,7 +256,8 @@ def run_in_background(a: argparse.Namespace, rings: list[str], tally: Tally) -> 
         if p.returncode:
             tally.failures.append(f"make {a.make}: ended with {p.returncode}")
             return False
-    run_c_rings(a, rings, CPUS, tally)
+    # The live tests of the rest take long, so fewer jobs end in time, and fill more of their waits.
+    run_c_rings(a, rings, max(CPUS // 2, 1) if a.part == "rest" else CPUS, tally)
     return True
 
 

@@ -687,6 +687,7 @@ def show_each_view(page: Browser) -> Iterator[str]:
         yield view
 
 
+@pytest.mark.long
 def test_keyboard_phone_and_dark(s: Scene) -> None:
     page = s.page
     page.go("#/")

@@ -42,6 +42,7 @@ def failures(door: Door, log: Path, jail: str = FILTER) -> list[str]:
     return [address for address in found if address != door.lab.client_addr]
 
 
+@pytest.mark.long
 def test_fail2ban_finds_the_clients_behind_a_proxy(logged: Door, tmp_path: Path) -> None:
     door, lab = logged, logged.lab
     door.create("web", labels={"mesh.http.tls": "off", "mesh.publish.sources": OFFICE})

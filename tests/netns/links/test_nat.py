@@ -208,6 +208,7 @@ def test_encrypted_network_through_nat(network: Network) -> None:
         assert "packets 0 " in g.nft("list counter ip count clear") and "packets 0 " not in g.nft("list counter ip count secret")
 
 
+@pytest.mark.long
 def test_dscp_through_nat(homes: Homes) -> None:
     for name in "a1", "b1":
         assert_outer_tos(homes[name], homes["n1"].address("net"), 8000, homes["n1"].node)
@@ -259,6 +260,7 @@ def test_inspect_tells_direct_from_relayed(homes: Homes) -> None:
     homes.routers["b"].nft("delete table ip cut")
 
 
+@pytest.mark.long
 def test_network_bench_measures_the_bare_link_only_outwards(homes: Homes) -> None:
     outwards, inwards = (json.loads(homes.cluster.manager.meshctl("network", "bench", "--format", "json", *nodes).stdout)
                          for nodes in (("a1", "n1"), ("n1", "a1")))

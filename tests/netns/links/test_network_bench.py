@@ -121,6 +121,7 @@ def test_throughput_agrees_with_iperf3(site: Site) -> None:
     wait_clean(site.n1, site.n2)
 
 
+@pytest.mark.long
 def test_a_stream_that_connects_late_adds_nothing(site: Site) -> None:
     """The first SYN of the four streams on the bare link is lost, and is sent again after a second."""
     with site.running("one stream, overlay", "--format", "json") as command, \
@@ -154,12 +155,14 @@ def test_closed_ports_are_named_and_the_rest_is_measured(site: Site) -> None:
     site.n2.offloads("eth0", "TCP only")
 
 
+@pytest.mark.long
 def test_a_gap_is_shown_with_its_causes(site: Site) -> None:
     with dropping(site.switch, "udp dport 4789 limit rate over 2 mbytes/second"):
         shown = site.n1.meshctl("network", "bench", "n3", "n1").stdout
     assert "The overlay is slower than the bare link. Possible causes:\n- eth0 of n3 does not segment tunnels\n" in shown
 
 
+@pytest.mark.long
 def test_a_path_that_loses_full_packets_is_named(site: Site) -> None:
     with dropping(site.switch, "udp dport 4789 meta length > 1000"):
         done = site.n1.meshctl("network", "bench", "--format", "json", "n1", "n3", rc=1)
@@ -214,6 +217,7 @@ def test_what_is_refused(site: Site) -> None:
     assert status == 403 and "may only look" in answer["message"]
 
 
+@pytest.mark.long
 def test_one_node_and_then_two_with_ipv6(network: Network) -> None:
     n1, n2, _, _ = network.lan(six=True)
     cluster = network.cluster({n1: "2001:db8:1::11"})

@@ -322,6 +322,7 @@ time.sleep(float(os.environ["LOADS"]))
 '''
 
 
+@pytest.mark.long
 def test_gunicorn_fares_no_worse_with_ejection(site: Site, tmp_path: Path) -> None:
     """Each task has one worker, and is busy for half of the time. Some requests take 1 to 2 s, and an updated task loads for 3 s."""
     (tmp_path / "app.py").write_text(APP)

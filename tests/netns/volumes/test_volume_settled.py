@@ -127,6 +127,7 @@ def test_a_digest_holds_for_one_boot(tmp_path: Path) -> None:
     assert not digests("")
 
 
+@pytest.mark.long
 def test_nights_store_only_what_has_changed(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
     lab, repo = fresh_lab(nodes=1), Restic(tmp_path)
     lab.meshctl(1, "stack", "deploy", "--detach=false", "-c", "-", "shop", stdin=json.dumps({
