@@ -15,7 +15,7 @@
 
 #include <linux/types.h>
 
-#define ABI_LAYOUT 31
+#define ABI_LAYOUT 32
 
 struct abi_addr {
 	__be32 w[4];
@@ -497,7 +497,12 @@ struct abi_node {
 	__u16 flags; /* enum abi_node_flags */
 	__be32 addr; /* the node's underlay address; 0 = free */
 };
-enum abi_node_flags { NODE_SEND_ENCRYPTED = 1, NODE_REFUSE_CLEAR = 2 };
+enum abi_node_flags {
+	NODE_SEND_ENCRYPTED = 1,
+	NODE_REFUSE_CLEAR = 2,
+	NODE_OTHER_TABLES = 4, /* It chooses backends by other tables than this node. */
+};
+#define NODE_ENCRYPTS (NODE_SEND_ENCRYPTED | NODE_REFUSE_CLEAR)
 static_assert(sizeof(struct abi_node) == 16, "node");
 #define ABI_NODE_CACHE 1024
 #define ABI_NODE_CACHE_SLOT(addr) ((__u32)(addr) * 0x9e3779b1U >> 22)
@@ -610,6 +615,8 @@ struct abi_choice {
 	__u16 closed; /* the mark of bpf/maps/closed.h */
 	__u16 pad;
 	__u32 seen; /* its SYN, or its last datagram */
+	/* UDP: the backend that gets the flow from the node of the first if the flow is new. 0: there is none. */
+	__u32 second, second_uid;
 };
 
 /*

@@ -166,15 +166,22 @@ GLOBAL_SUBPROG __u32 slot_of_another(const struct abi_service *s, __u32 hash, __
 
 /*
  * Stores backend i for a flow. begins: the packet is a SYN. Its source may be forged, so SYNs fill a table of their
- * own. A SYN also deletes the entry of an earlier flow with the same addresses and ports.
+ * own. A SYN also deletes the entry of an earlier flow with the same addresses and ports. second: as in struct abi_choice.
  */
-static __always_inline void remember(struct abi_service *s, const struct abi_choice_key *k, __u32 i, bool begins)
+static __always_inline void remember(struct abi_service *s, const struct abi_choice_key *k, __u32 i, __u32 second,
+                                     bool begins)
 {
 	struct abi_backend *b = backend_of(i);
 
 	if (!b)
 		return;
 	struct abi_choice c = { .backend = i, .uid = b->uid, .seen = seen_now() };
+
+	b = backend_of(second);
+	if (b) {
+		c.second = second;
+		c.second_uid = b->uid;
+	}
 	if (!begins) {
 		proto_put(choices, CHOICES, k->proto == IPPROTO_UDP, k, &c, &s->use);
 		return;
@@ -292,6 +299,21 @@ GLOBAL_SUBPROG __u32 stopping_backend(const struct abi_service *s, const struct 
 	return keeps_sessions(b) && (!c || c->uid == b->uid) ? i : 0;
 }
 
+/* The second backend that is stored for p's flow, if it keeps the flow; else 0. */
+GLOBAL_SUBPROG __u32 second_backend(const struct packet *p)
+{
+	if (!p)
+		return 0;
+	struct abi_choice_key k = choice_key(p);
+	const struct abi_choice *c = lru_get(udp_choices, &k);
+
+	if (!c)
+		return 0;
+	const struct abi_backend *b = backend_of(c->second);
+
+	return keeps(b, IPPROTO_UDP) && b->uid == c->second_uid ? c->second : 0;
+}
+
 /*
  * Does a datagram of an unknown flow belong to this backend, which had its slot before? A suspected backend may be dead,
  * so it gets no flow that is surely new. One to an address of the cluster may have come in at another node.
@@ -316,7 +338,7 @@ GLOBAL_SUBPROG int is_old_datagram(const struct abi_service *s, const struct pac
 }
 
 /* The backend of a packet, and what take_choice() has to store. */
-enum keep { KEEP_NOT, KEEP_SYN, KEEP_FLOW, KEEP_AFFINE };
+enum keep { KEEP_NOT, KEEP_SYN, KEEP_FLOW, KEEP_FLOW_AND_SECOND, KEEP_AFFINE };
 struct choice {
 	__u32 backend; /* 0 = none */
 	__u8 keep;
@@ -339,6 +361,10 @@ GLOBAL_SUBPROG int choose_changing(struct abi_service *s, const struct packet *p
 
 	if (!known && p->proto == IPPROTO_UDP)
 		known = stopping_backend(s, p, prev);
+	if (!known && p->proto == IPPROTO_UDP) {
+		known = second_backend(p);
+		settles = known;
+	}
 	if (known) {
 		c->backend = known;
 		c->keep = settles ? KEEP_FLOW : KEEP_NOT;
@@ -347,7 +373,7 @@ GLOBAL_SUBPROG int choose_changing(struct abi_service *s, const struct packet *p
 		c->keep = begins ? KEEP_SYN : prev != cur ? KEEP_FLOW : KEEP_NOT;
 	} else if (p->proto != IPPROTO_UDP || is_old_datagram(s, p, prev, udp_pause_ns(s, p))) {
 		c->backend = prev;
-		c->keep = KEEP_FLOW;
+		c->keep = p->proto == IPPROTO_UDP ? KEEP_FLOW_AND_SECOND : KEEP_FLOW;
 		c->event = 1 + EVENT_PREVIOUS;
 	} else {
 		c->keep = KEEP_FLOW; /* after the next change it would count as a flow of prev */
@@ -564,10 +590,12 @@ GLOBAL_SUBPROG int remember_choice(struct abi_service *s, const struct packet *p
 		event_count(c->event - 1);
 	if (c->affine)
 		affine_keep(s, p->saddr, c->backend);
+	__u32 second = c->keep == KEEP_FLOW_AND_SECOND ? slot_of(s->cur, flow_hash(p, s->flags)) : 0;
+
 	if (c->keep == KEEP_AFFINE)
 		lru_del(syn_choices, TABLE_SYN_CHOICES, &k);
 	else if (c->keep)
-		remember(s, &k, c->backend, c->keep == KEEP_SYN);
+		remember(s, &k, c->backend, second, c->keep == KEEP_SYN);
 	return 0;
 }
 
@@ -578,13 +606,22 @@ static __always_inline void take_choice(struct abi_service *s, const struct pack
 		remember_choice(s, p, c);
 }
 
+/* Which new UDP flows a backend takes. */
+enum takes {
+	TAKES_NONE,
+	/*
+	 * Those whose slot it did not have before; the sender's table may be newer. The sender has chosen it for the others
+	 * in case they are old, and has stored the backend that gets them instead.
+	 */
+	TAKES_CHOSEN,
+	TAKES_ALL, /* The sender could not tell which backend gets them instead. */
+};
+
 /*
  * Returns another backend than the one at ip, because that one does not know this flow or takes no new ones; 0 = none.
  * A new flow is stored, because its packets come this way until the ingress node's table changes.
- * takes: the backend at ip takes new flows. An unknown datagram is then passed on only if this node's previous table
- * has that backend in the slot, too. If not, the sender's table may be newer, and the backend keeps the datagram.
  */
-GLOBAL_SUBPROG __u32 pick_other(struct abi_service *s, const struct packet *p, __be32 ip, bool takes)
+GLOBAL_SUBPROG __u32 pick_other(struct abi_service *s, const struct packet *p, __be32 ip, enum takes takes)
 {
 	if (!s || !p)
 		return 0;
@@ -602,19 +639,21 @@ GLOBAL_SUBPROG __u32 pick_other(struct abi_service *s, const struct packet *p, _
 	struct abi_backend *b = backend_of(known);
 
 	if (settles)
-		remember(s, &k, known, false);
+		remember(s, &k, known, 0, false);
 	if (b && b->ip.w[3] != ip)
 		return known;
 	b = backend_of(prev);
 	if (old && takes_old(b) && b->ip.w[3] != ip)
 		return prev;
-	if (datagram && takes && (!b || b->ip.w[3] != ip))
+	if (datagram && takes == TAKES_ALL)
+		return 0;
+	if (datagram && takes == TAKES_CHOSEN && (!b || b->ip.w[3] != ip))
 		return 0;
 	b = backend_of(cur);
 	if (!b || b->state != BACKEND_SERVING || b->ip.w[3] == ip)
 		return 0;
 	if (!old)
-		remember(s, &k, cur, !datagram);
+		remember(s, &k, cur, 0, !datagram);
 	return cur;
 }
 
@@ -629,7 +668,7 @@ GLOBAL_SUBPROG __u32 pick_substitute(const struct abi_service *s, const struct p
 	return b && b->ip.w[3] != ip ? i : 0;
 }
 
-static __always_inline __u32 choose_other(struct abi_service *s, const struct packet *p, __be32 ip, bool takes)
+static __always_inline __u32 choose_other(struct abi_service *s, const struct packet *p, __be32 ip, enum takes takes)
 {
 	__u32 other = pick_other(s, p, ip, takes);
 

@@ -126,7 +126,7 @@ GLOBAL_SUBPROG int icmp_to_task(struct __sk_buff *skb, const struct packet *p, s
 	if (x->t.ifindex)
 		f = flow_of_error(&k, x);
 	if (!f && s && !(x->o.mac_flags & MAC_HOP)) {
-		other = choose_other(s, &x->c, x->t.ip, false);
+		other = choose_other(s, &x->c, x->t.ip, TAKES_NONE);
 		if (!other || !target_of_backend(&x->t, other))
 			return drop(DROP_ICMP);
 		x->o.mac_flags |= MAC_HOP;

@@ -95,11 +95,18 @@ static __always_inline int give_back(struct __sk_buff *skb, const struct packet 
 }
 #endif
 
-static __always_inline bool takes_begun(const struct target *t)
+/* Returns an enum takes. */
+GLOBAL_SUBPROG int takes_of(const struct target *t, const struct origin *o)
 {
+	if (!t || !o)
+		return TAKES_NONE;
 	const struct abi_backend *b = backend_of(t->backend);
 
-	return t->ifindex && t->serving && b && !b->spare;
+	if (!t->ifindex || !t->serving || !b || b->spare)
+		return TAKES_NONE;
+	const struct abi_node *sender = o->node ? node_of(o->node) : 0;
+
+	return sender && (sender->flags & NODE_OTHER_TABLES) ? TAKES_ALL : TAKES_CHOSEN;
 }
 
 /* Does f go to another task, now that its own takes no new flows? A connection does if the task has refused it. */
@@ -138,7 +145,7 @@ GLOBAL_SUBPROG int serve_here(struct __sk_buff *skb, const struct packet *p, str
 	if (!f && may_be_older_connection(p))
 		return NOT_KNOWN;
 	if (!f && s && (!t->ifindex || !t->serving || p->proto == IPPROTO_UDP || !is_new(p))) {
-		other = other_than(t, s, p, o, port, takes_begun(t));
+		other = other_than(t, s, p, o, port, takes_of(t, o));
 		if (other && target_of_backend(t, other)) {
 			event(SECOND_CHANCE);
 			o->mac_flags |= MAC_HOP;

@@ -123,7 +123,7 @@ GLOBAL_SUBPROG __u32 chosen_here(const struct abi_service *s, const struct packe
  * search.
  */
 static __always_inline __u32 other_than(const struct target *t, struct abi_service *s, const struct packet *p,
-                                        struct origin *o, __be16 port, bool takes)
+                                        struct origin *o, __be16 port, enum takes takes)
 {
 	int searched = o->mac_flags & MAC_MASQ ? SEARCHED_NEVER : is_searched(s, p);
 	/* The nft driver does not keep MAC_HOP, and a second chance in the middle of a search would leave out nodes. */

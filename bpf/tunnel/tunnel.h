@@ -59,12 +59,12 @@ static __always_inline bool is_node(__be32 a)
 	return node_of(a) != 0;
 }
 
-/* Returns the enum abi_node_flags of another node. One that is not known yet may need all. */
+/* Returns the enum abi_node_flags of another node. One that is not known yet may need encryption. */
 GLOBAL_SUBPROG int flags_of_node(__be32 a)
 {
 	const struct abi_node *n = node_of(a);
 
-	return n ? n->flags : NODE_SEND_ENCRYPTED | NODE_REFUSE_CLEAR;
+	return n ? n->flags : NODE_ENCRYPTS;
 }
 
 static __always_inline bool sends_encrypted(__be32 node)

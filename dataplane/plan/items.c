@@ -154,7 +154,8 @@ bool item_equal(const struct item *a, const struct item *b)
 	case ITEM_HOST_ADDR:
 		return ip_eq(&a->addr, &b->addr) && a->prefix == b->prefix && a->of_cluster == b->of_cluster;
 	case ITEM_NODE:
-		return ip_eq(&a->addr, &b->addr) && ip_eq(&a->addr6, &b->addr6) && a->step == b->step;
+		return ip_eq(&a->addr, &b->addr) && ip_eq(&a->addr6, &b->addr6) && a->step == b->step &&
+		       a->other_tables == b->other_tables;
 	case ITEM_VIP:
 		return ip_eq(&a->addr, &b->addr) && ip_eq(&a->addr6, &b->addr6) && a->service == b->service &&
 		       !memcmp(&a->proxied, &b->proxied, sizeof(a->proxied));

@@ -49,6 +49,7 @@ static void want_addrs(const struct plan_in *in, struct plan_table *out)
 			continue;
 		struct item *it = item_new(ITEM_NODE);
 		it->step = plan_pair_step(in->pairs, &n->id);
+		it->other_tables = dp_node_has_other_tables(n);
 		if (underlay_parse(n->addr, &it->addr, &it->addr6) != 0) {
 			item_free(it);
 			continue;

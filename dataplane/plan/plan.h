@@ -39,6 +39,7 @@ struct item {
 			uint64_t service;    /* VIP, FORMER */
 			unsigned prefix;     /* HOST_ADDR: as in struct own_range */
 			bool of_cluster;     /* HOST_ADDR: it moves between nodes */
+			bool other_tables;   /* NODE: as dp_node_has_other_tables() */
 			enum pair_step step; /* NODE */
 			union {
 				struct ebpf_former former;

@@ -239,7 +239,7 @@ static bool same_labels(const struct str_map *a, const struct str_map *b)
 static bool only_keys_differ(const struct dp_node *a, const struct dp_node *b)
 {
 	return a && b && streq(a->addr, b->addr) && streq(a->hostname, b->hostname) &&
-	       same_labels(&a->labels, &b->labels);
+	       same_labels(&a->labels, &b->labels) && dp_node_has_other_tables(a) == dp_node_has_other_tables(b);
 }
 
 /* Replaces old by new (either may be NULL) in all entries of obj, which is one of the two. */

@@ -31,7 +31,8 @@ SCHEMA(SF(1, ID, "id", id, 0),
        SF(14, U32, "prefix", prefix, 0),
        SF_ENUM(15, "encrypt", encrypt, &dp_encrypt_names, 0),
        SF(16, U32, "encrypt_turn", encrypt_turn, 0),
-       SF(17, U32, "joined_turn", joined_turn, 0));
+       SF(17, U32, "joined_turn", joined_turn, 0),
+       SF(18, BOOL, "has_nft", has_nft, 0));
 #undef T
 #define T dp_lan
 SCHEMA(SF(1, STR, "driver", driver, 0),

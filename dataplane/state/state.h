@@ -51,7 +51,13 @@ struct dp_node {
 	enum dp_encrypt encrypt; /* the cluster's setting */
 	uint32_t encrypt_turn;   /* It begins with 1, and grows with each change of the setting. */
 	uint32_t joined_turn;    /* encrypt_turn when the node has joined; 0: the cluster had no such setting */
+	bool has_nft;            /* It runs the nft driver. */
 };
+/* Does it choose tasks by other tables than a node with eBPF? One that the leader misses learns of no change. */
+static inline bool dp_node_has_other_tables(const struct dp_node *n)
+{
+	return n->has_nft || n->missed;
+}
 
 /* The part of VNIs that networks have whose packets are encrypted between nodes. */
 #define DP_VNI_ENCRYPTED 0x800000u

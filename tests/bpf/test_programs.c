@@ -176,6 +176,7 @@ int main(void)
 		cmocka_unit_test(datagrams_leave_who_drains),
 		cmocka_unit_test(only_old_datagram_flows_stay_with_a_suspect),
 		cmocka_unit_test(datagrams_by_another_table),
+		cmocka_unit_test(datagrams_outlast_the_task_that_passed_them_on),
 		cmocka_unit_test(many_networks),
 		cmocka_unit_test(a_subnet_taken_over_stays_isolated),
 		cmocka_unit_test(restart_sweeps),

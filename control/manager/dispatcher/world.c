@@ -95,6 +95,7 @@ static bool fill_node(const struct store *s, const struct world_ref *ref, void *
 	o->encrypt = md_encrypt_setting(store_cluster(s));
 	o->encrypt_turn = md_encrypt_turn(store_cluster(s));
 	o->joined_turn = n->joined_turn;
+	o->has_nft = n->description.data_plane && starts_with(n->description.data_plane, "nft");
 	FEATURE_CALL(extend_node, s, n, o);
 	return true;
 }

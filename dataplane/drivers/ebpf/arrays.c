@@ -335,7 +335,9 @@ int ebpf_set_node(struct ebpf *e, const struct ip_addr *addr, const struct ebpf_
 		n.flags |= NODE_SEND_ENCRYPTED;
 	if (route->refuse_clear)
 		n.flags |= NODE_REFUSE_CLEAR;
-	if (n.flags)
+	if (route->other_tables)
+		n.flags |= NODE_OTHER_TABLES;
+	if (n.flags & NODE_ENCRYPTS)
 		__atomic_store_n(&e->runtime->encrypts, 1, __ATOMIC_SEQ_CST);
 	memcpy(&n.next_hop, route->next_hop.b + 12, sizeof(n.next_hop));
 	int rc = table_set(&e->nodes, addr->b, &n, e->pass, "nodes", err);
@@ -368,7 +370,7 @@ void ebpf_check_encryption(struct ebpf *e)
 	HSET_FOREACH(&e->nodes.entries, struct table_entry, en) {
 		struct abi_node n;
 		memcpy(&n, en->value, sizeof(n));
-		if (n.flags)
+		if (n.flags & NODE_ENCRYPTS)
 			return;
 	}
 	e->runtime->encrypts = 0;

@@ -226,6 +226,7 @@ static int set_node(struct node *node, const struct item *i, struct mesh_err *er
 	}
 	route.send_encrypted = i->step >= PAIR_SENDING || state_of(node)->moved;
 	route.refuse_clear = i->step == PAIR_ENCRYPTED;
+	route.other_tables = i->other_tables;
 	return ebpf_set_node(node->ebpf, &i->addr, &route, err);
 }
 

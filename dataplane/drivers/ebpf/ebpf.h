@@ -164,6 +164,7 @@ struct ebpf_route {
 	uint32_t mtu;             /* of the whole route, as far as it is known */
 	struct ip_addr underlay6; /* the node's address, if addr is its name; else none */
 	bool send_encrypted, refuse_clear;
+	bool other_tables; /* as NODE_OTHER_TABLES */
 };
 /* Other nodes: tunnelled packets from other machines are dropped. */
 [[nodiscard]] int ebpf_set_node(struct ebpf *e, const struct ip_addr *addr, const struct ebpf_route *route,

@@ -264,11 +264,52 @@ static void datagrams_by_another_table(void **)
 	set_port(8098, 78, false);
 	serve_by(true, true);
 	assert_in_range(passed_on(0), 25, 75);
+
+	/* A sender with other tables would lose such a flow with the task that it has chosen. */
+	struct ip_addr n2 = ip_of(N2);
+	OK(ebpf_set_node(e, &n2, &(struct ebpf_route){ .other_tables = true }, &err));
+	unsigned from_other_tables = passed_on(200);
+	set_nodes();
+	assert_int_equal(from_other_tables, 0);
+	assert_false(e->runtime->encrypts);
+
 	serve_by(false, true);
 	age_service(78, 100);
 	serve_by(true, true);
 	assert_int_equal(passed_on(100), 0);
 	ebpf_del_service(e, 78);
+}
+
+/* A task's node passes new flows on to the slot's new task. They stay with that one when the first is replaced. */
+static void datagrams_outlast_the_task_that_passed_them_on(void **)
+{
+	enum dp_backend_state states[CROWD];
+	int slot_task[100], passed = 0;
+
+	begin_crowd(states, 2);
+	for (int f = 0; f < 100; f++)
+		slot_task[f] = datagram_goes_to(f);
+	ebpf_del_service(e, 77);
+
+	begin_crowd(states, 1);
+	states[1] = DP_SERVING;
+	set_affine(states, NULL, 0);
+	for (int f = 0; f < 100; f++)
+		assert_int_equal(datagram_goes_to(f), 0);
+	states[2] = states[3] = DP_SERVING;
+	set_affine(states, NULL, 0);
+	states[0] = DP_BACKEND_STATE_MAX;
+	set_affine(states, NULL, 0);
+
+	for (int f = 0; f < 100; f++) {
+		if (slot_task[f] != 1)
+			continue;
+		passed++;
+		assert_int_equal(datagram_goes_to(f), 1);
+		assert_int_equal(datagram_goes_to(f), 1);
+	}
+	assert_in_range(passed, 25, 75);
+	ebpf_del_service(e, 77);
 }
 
 /* Datagram flows with packets soon after a switch of traffic stay where they are for good; the others move. */

@@ -26,7 +26,7 @@ struct copy {
 	struct map_walk *walk;
 	struct conversion keys, values;
 	struct {
-		uint32_t key_service, backend, service, seen_ns;
+		uint32_t key_service, backend, second, service, seen_ns;
 	} at;
 
 	uint8_t *batch_keys, *batch_values; /* The next entry is converted behind those that wait. */
@@ -122,6 +122,7 @@ static void copy_entry(void *arg, const void *old_key, const void *old_value)
 	conversion_apply(&c->keys, old_key, key);
 	renumber_at(key, c->at.key_service, r->service, r->n_services);
 	renumber_at(value, c->at.backend, r->backend, r->n_backends);
+	renumber_at(value, c->at.second, r->backend, r->n_backends);
 	renumber_at(value, c->at.service, r->service, r->n_services);
 
 	if (c->pass->empty) {
@@ -168,6 +169,7 @@ static int copy_entries(struct copy *c)
 
 	c->at.key_service = offset_of(c->to.key, "service", sizeof(uint32_t));
 	c->at.backend = offset_of(c->to.value, "backend", sizeof(uint32_t));
+	c->at.second = offset_of(c->to.value, "second", sizeof(uint32_t));
 	c->at.service = offset_of(c->to.value, "service", sizeof(uint32_t));
 	c->at.seen_ns = offset_of(c->to.value, "seen_ns", sizeof(uint64_t));
 
