@@ -58,7 +58,7 @@ function lineShape(line, name, wanted) {
 	if (!line.shape || line.look !== look) {
 		line.look = look;
 		line.shape = h('div.line', { key: line.key, class: line.stderr && 'stderr' },
-			h('time', { title: line.time }, line.time && clock(line.time)), h('span.source', null, name), h('span', null, marked(line.text, wanted)));
+			h('time', { title: line.time }, clock(line.time)), h('span.source', null, name), h('span', null, marked(line.text, wanted)));
 	}
 	return line.shape;
 }
@@ -69,20 +69,28 @@ function lineShape(line, name, wanted) {
  * @param {{lines: Line[], wanted?: (line: Line) => boolean, open?: () => void, close: (error?: string) => void}} reader
  */
 function readLog({ ID, Spec }, query, signal, { lines, wanted, open, close }) {
+	/** @type {string | undefined} */
+	let failure;
+
 	/** @param {string} raw @param {boolean} stderr */
 	function take(raw, stderr) {
-		const [, time = '', details = '', text = raw] = /^(\d{4}-\S+) (\S*) ([^]*)$/.exec(raw) ?? [];
+		const [, time, details, text] = /^(\d{4}-\S+) (\S*) ([^]*)$/.exec(raw) ?? [];
+		// Only the daemon's own error has no time. It names the nodes whose lines are missing.
+		if (!time) {
+			failure = raw.trim();
+			return;
+		}
 		const line = { key: serial++, time, task: /task\.id=(\w+)/.exec(details)?.[1] ?? '', text: text.slice(0, LINE_MAX).replace(ESCAPES, ''), stderr };
 		if (wanted && !wanted(line)) return;
 		let at = lines.length;
-		while (time && at > 0 && lines[at - 1].time > time) at--;
+		while (at > 0 && lines[at - 1].time > time) at--;
 		lines.splice(at, 0, line);
 		if (lines.length > KEPT * 1.1) lines.splice(0, lines.length - KEPT);
 		redraw();
 	}
 
 	const tty = (cluster.services.get(ID)?.Spec ?? Spec).TaskTemplate.ContainerSpec.TTY;
-	stream(`/services/${ID}/logs?stdout=1&stderr=1&details=1&timestamps=1&${query}`, signal, { open, close, data: lineReader(!tty, take) });
+	stream(`/services/${ID}/logs?stdout=1&stderr=1&details=1&timestamps=1&${query}`, signal, { open, close: error => close(error ?? failure), data: lineReader(!tty, take) });
 }
 
 /** @param {Service} service @param {AbortSignal} signal */
@@ -114,7 +122,7 @@ function followLog(service, signal) {
  */
 function searchLog(service, wanted) {
 	const search = { lines: /** @type {Line[]} */ ([]), failure: '', done: false, stop: new AbortController() }, { signal } = search.stop;
-	const close = (/** @type {string=} */ error) => Object.assign(search, { failure: error ? `The search is not complete. ${error}` : '', done: true });
+	const close = (/** @type {string=} */ error) => Object.assign(search, { failure: error ? `The search is not complete: ${error}` : '', done: true });
 	pause(SEARCH_DELAY_MS, signal).then(() => signal.aborted || readLog(service, 'tail=all', signal, { lines: search.lines, wanted, close }));
 	return search;
 }
