@@ -41,3 +41,33 @@ def test_a_search_names_the_node_whose_log_it_could_not_read(pair: Lab, page: Br
         pair.verb("start", 2)
         pair.wait_nodes()
     pair.meshctl(1, "service", "rm", *services)
+
+
+def apply(page: Browser, command: str) -> None:
+    page.find(".command code", f"meshctl {command}")
+    page.click("Apply", "footer button")
+    page.until(lambda: not page.js("!!document.querySelector('dialog')"), "the dialog to close")
+
+
+def test_a_remedy_asks_for_what_its_advice_leaves_open(pair: Lab, page: Browser) -> None:
+    def refuses() -> None:
+        page.until(lambda: page.each("footer button", "e.disabled", "Apply") == [True], "a button that is disabled")
+
+    pair.meshctl(1, "service", "create", "-d", "--name", "picky", "--constraint", "node.labels.shelf==top", "--label", "mesh.ready=absent", IMAGE)
+    page.go("#/services/picky")
+    page.sees("shelf=top NODE", ".remedy")
+    page.click("Apply", ".remedy button")
+    refuses()
+    page.choose("Node", "n2")
+    apply(page, "node update --label-add shelf=top n2")
+
+    page.until(lambda: any("COMMAND" in text for text in page.each(".finding > div > .remedy")), "the remedy for the check", 60)
+    page.click("Apply", ".remedy button")
+    refuses()
+    page.fill("[name=value]", "true")
+    page.sees("as NAME=VALUE", ".fields")
+    refuses()
+    page.fill("[name=value]", " mesh.ready = echo $PORT ")
+    apply(page, "service update --detach --label-add 'mesh.ready=echo $PORT' picky")
+    assert pair.get(1, "/services/picky")["Spec"]["Labels"] == {"mesh.ready": "echo $PORT"}
+    pair.meshctl(1, "service", "rm", "picky")
