@@ -568,7 +568,6 @@ def test_an_error_and_the_buttons_stay_in_view(s: Scene) -> None:
 def test_searches_find_old_lines_names_addresses_and_volumes(s: Scene) -> None:
     page = s.page
     task, = s.lab.create("--name", "chatty", "--network", "shop_inner", IMAGE, "sh", "-c", "echo needle; seq 3000; exec sleep 1000")
-    s.lab.meshctl(1, "service", "update", "-d", "--label-add", "mesh.http.host=talk.test", "chatty")
     page.go("#/services/chatty/logs")
     page.sees("3000", ".line:last-child")
     page.fill(".finder input", "needle")
@@ -580,13 +579,14 @@ def test_searches_find_old_lines_names_addresses_and_volumes(s: Scene) -> None:
 
     page.go("#/services")
     address = task["NetworksAttachments"][-1]["Addresses"][0].split("/")[0]
-    for text, title in (s.lab.addr(2), "n2"), ("talk.te", "chatty"), ("shop_rows", "Volumes"), (address, "chatty"):
+    s.lab.meshctl(1, "service", "create", "-d", "--name", "named", "--replicas", "0", "--label", "mesh.http.host=talk.test", IMAGE)
+    for text, title in (s.lab.addr(2), "n2"), ("talk.te", "named"), ("shop_rows", "Volumes"), (address, "chatty"):
         page.click(None, "button.search")
         page.press(*text)
         page.sees(text, "[aria-selected=true]")
         page.press("Enter")
         page.find("h1", title)
-    s.lab.meshctl(1, "service", "rm", "chatty")
+    s.lab.meshctl(1, "service", "rm", "chatty", "named")
 
 
 @pytest.mark.long
