@@ -2,6 +2,7 @@
 #include "base/core/schema.h"
 
 #include "base/core/id.h"
+#include "base/core/map.h"
 #include "base/core/mem.h"
 
 #define MAX_DEPTH 24
@@ -150,6 +151,28 @@ void *sch_dup(const struct schema *s, const void *src)
 	return dst;
 }
 
+/* Maps are equal if they have the same pairs in any order. Mostly the order is the same, too. */
+static bool smap_equal(const struct str_map *x, const struct str_map *y)
+{
+	if (x->n != y->n)
+		return false;
+
+	size_t same = 0;
+	for (; same < x->n && streq(x->v[same].key, y->v[same].key); same++)
+		if (!streq(x->v[same].value, y->v[same].value))
+			return false;
+
+	CLEAN_MAP struct map rest = { 0 };
+	for (size_t i = same; i < y->n; i++)
+		map_put(&rest, y->v[i].key, &y->v[i]);
+	for (size_t i = same; i < x->n; i++) {
+		const struct str_pair *other = map_get(&rest, x->v[i].key);
+		if (!other || !streq(other->value, x->v[i].value))
+			return false;
+	}
+	return true;
+}
+
 static bool equal_field(const struct sch_field *f, const void *a, const void *b)
 {
 	switch (f->type) {
@@ -197,20 +220,8 @@ static bool equal_field(const struct sch_field *f, const void *a, const void *b)
 				return false;
 		return true;
 	}
-	case SCH_MAP: {
-		/* Maps are equal if they have the same pairs in any order. Mostly the order is the same, too. */
-		const struct str_map *x = a, *y = b;
-		if (x->n != y->n)
-			return false;
-		for (size_t i = 0; i < x->n; i++) {
-			if (streq(x->v[i].key, y->v[i].key) && streq(x->v[i].value, y->v[i].value))
-				continue;
-			const char *v = smap_get(y, x->v[i].key);
-			if (!v || !streq(v, x->v[i].value))
-				return false;
-		}
-		return true;
-	}
+	case SCH_MAP:
+		return smap_equal(a, b);
 	case SCH_OBJ:
 		return sch_equal(f->sub, a, b);
 	case SCH_PTR: {
@@ -718,9 +729,10 @@ const char *smap_get(const struct str_map *m, const char *key)
 	return NULL;
 }
 
-void smap_set(struct str_map *m, const char *key, const char *value)
+/* Looks for the key only among the first n pairs. */
+static void smap_set_among(struct str_map *m, size_t n, const char *key, const char *value)
 {
-	for (size_t i = 0; i < m->n; i++) {
+	for (size_t i = 0; i < n; i++) {
 		if (streq(m->v[i].key, key)) {
 			str_set(&m->v[i].value, value);
 			return;
@@ -730,10 +742,17 @@ void smap_set(struct str_map *m, const char *key, const char *value)
 	m->v[m->n++] = (struct str_pair){ xstrdup(key), xstrdup(value ? value : "") };
 }
 
+void smap_set(struct str_map *m, const char *key, const char *value)
+{
+	smap_set_among(m, m->n, key, value);
+}
+
+/* The keys of a map differ, so none of them can be among the pairs that this adds. */
 void smap_set_all(struct str_map *m, const struct str_map *from)
 {
+	size_t before = m->n;
 	for (size_t i = 0; i < from->n; i++)
-		smap_set(m, from->v[i].key, from->v[i].value);
+		smap_set_among(m, before, from->v[i].key, from->v[i].value);
 }
 
 void smap_clear(struct str_map *m)

@@ -192,6 +192,32 @@ static void test_everything(void **)
 	done(&g);
 }
 
+/* A search for each name would take many minutes. */
+static void test_many_variables(void **)
+{
+	constexpr size_t n = 100'000;
+	struct gold g;
+	begin(&g);
+	struct str_list *given = &g.task->spec.container->env;
+	for (size_t i = 0; i < n; i++)
+		strs_addf(given, "V%zu=old", i);
+	strs_add(given, "PATH");
+	strs_add(given, "HOSTNAME");
+	strs_add(given, "V0=new");
+	strs_add(given, "HOME=");
+
+	struct oci_out out;
+	assert_int_equal(oci_spec_make(&g.in, &out, NULL), 0);
+	json_t *spec = json_loads(out.json, 0, NULL);
+	const json_t *env = json_object_get(json_object_get(spec, "process"), "env");
+	assert_int_equal(json_array_size(env), n + 1);
+	assert_string_equal(json_string_value(json_array_get(env, 0)), "V0=new");
+	assert_string_equal(json_string_value(json_array_get(env, n)), "HOME=/root");
+	json_decref(spec);
+	oci_out_fini(&out);
+	done(&g);
+}
+
 /* /etc/hosts after its first six lines, and all of resolv.conf. */
 static void test_hosts_and_resolv_conf(void **)
 {
@@ -547,6 +573,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_plain),
 		cmocka_unit_test(test_everything),
+		cmocka_unit_test(test_many_variables),
 		cmocka_unit_test(test_hosts_and_resolv_conf),
 		cmocka_unit_test(test_domain_and_host_network),
 		cmocka_unit_test(test_no_line_is_added),

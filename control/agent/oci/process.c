@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/core/map.h"
 #include "base/core/mem.h"
 #include "control/agent/oci/parts.h"
 #include "control/model/container/container_values.h"
@@ -87,55 +88,34 @@ static json_t *user_json(const struct oci_user *u)
 	return o;
 }
 
-static bool same_key(const char *a, const char *b)
+/* env maps each name to its entry "NAME=VALUE". An entry without "=" removes the variable. */
+static void env_put(struct map *env, const char *entry)
 {
-	size_t n = strcspn(a, "=");
-	return n == strcspn(b, "=") && !strncmp(a, b, n);
-}
-
-static void env_put(struct str_list *l, const char *entry)
-{
-	for (size_t i = 0; i < l->n; i++)
-		if (same_key(l->v[i], entry)) {
-			if (strchr(entry, '='))
-				str_set(&l->v[i], entry);
-			else
-				str_set(&l->v[i], ""); /* "NAME" without "=" removes the variable */
-			return;
-		}
+	CLEAN_FREE char *name = xstrndup(entry, strcspn(entry, "="));
 	if (strchr(entry, '='))
-		strs_add(l, entry);
-}
-
-/* key: "NAME=". An empty value counts as none. */
-static bool env_has(const struct str_list *l, const char *key)
-{
-	for (size_t i = 0; i < l->n; i++)
-		if (same_key(l->v[i], key) && !streq(l->v[i], key))
-			return true;
-	return false;
+		free(map_put(env, name, xstrdup(entry)));
+	else
+		free(map_del(env, name));
 }
 
 /* The generic resources assigned to the task, as docker names them: "DOCKER_RESOURCE_GPU=uuid-1,uuid-2". */
-static void put_resources(struct str_list *l, const struct md_task *t)
+static void put_resources(struct map *env, const struct md_task *t)
 {
 	LIST_EACH(&t->generic, const struct md_generic, g) {
 		const char *kind = g->named ? g->named->kind : g->discrete ? g->discrete->kind : NULL;
 		if (!kind)
 			continue;
-		char *key = xasprintf("DOCKER_RESOURCE_%s=", kind), *entry;
+		char *key = xasprintf("DOCKER_RESOURCE_%s", kind), *entry;
 		for (char *p = key; *p; p++)
 			*p = (char)toupper((unsigned char)*p);
-		size_t at = 0;
-		while (at < l->n && !same_key(l->v[at], key))
-			at++;
-		if (g->named && at < l->n)
-			entry = xasprintf("%s,%s", l->v[at], g->named->value);
+		const char *earlier = map_get(env, key);
+		if (g->named && earlier)
+			entry = xasprintf("%s,%s", earlier, g->named->value);
 		else if (g->named)
-			entry = xasprintf("%s%s", key, g->named->value);
+			entry = xasprintf("%s=%s", key, g->named->value);
 		else
-			entry = xasprintf("%s%lld", key, (long long)g->discrete->value);
-		env_put(l, entry);
+			entry = xasprintf("%s=%lld", key, (long long)g->discrete->value);
+		env_put(env, entry);
 		free(entry);
 		free(key);
 	}
@@ -149,35 +129,36 @@ static int env_make(const struct oci_in *in, const char *hostname, const char *h
                     const struct str_list *extra, json_t **out, struct mesh_err *err)
 {
 	const struct md_container_spec *c = in->task->spec.container;
-	struct str_list l = { 0 };
+	CLEAN_FREE char *hostname_entry = xasprintf("HOSTNAME=%s", hostname);
+	struct map env = { 0 };
 	int rc = 0;
-	strs_add(&l, DEFAULT_PATH);
-	strs_addf(&l, "HOSTNAME=%s", hostname);
+	env_put(&env, DEFAULT_PATH);
+	env_put(&env, hostname_entry);
 	if (tty)
-		strs_add(&l, "TERM=xterm");
+		env_put(&env, "TERM=xterm");
 	for (size_t i = 0; in->image && i < in->image->env.n; i++)
-		env_put(&l, in->image->env.v[i]);
+		env_put(&env, in->image->env.v[i]);
 	for (size_t i = 0; in->joined && i < in->joined->env.n; i++)
-		env_put(&l, in->joined->env.v[i]);
+		env_put(&env, in->joined->env.v[i]);
 	for (size_t i = 0; i < c->env.n && !rc; i++) {
 		char *text = NULL;
 		rc = tmpl_expand_env(in->vars, c->env.v[i], &text, err);
 		if (!rc)
-			env_put(&l, text);
+			env_put(&env, text);
 		free(text);
 	}
-	put_resources(&l, in->task);
+	put_resources(&env, in->task);
 	for (size_t i = 0; extra && i < extra->n; i++)
-		env_put(&l, extra->v[i]);
-	if (!env_has(&l, "HOME=")) {
+		env_put(&env, extra->v[i]);
+	const char *given_home = map_get(&env, "HOME");
+	if (!given_home || streq(given_home, "HOME=")) {
 		CLEAN_FREE char *entry = xasprintf("HOME=%s", home);
-		env_put(&l, entry);
+		env_put(&env, entry);
 	}
 	json_t *a = json_array();
-	for (size_t i = 0; i < l.n; i++)
-		if (l.v[i][0])
-			json_array_append_new(a, jstr(l.v[i]));
-	strs_clear(&l);
+	MAP_FOREACH(&env, e)
+		json_array_append_new(a, jstr(e->value));
+	map_free_values(&env);
 	if (rc)
 		json_decref(a);
 	else

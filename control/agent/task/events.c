@@ -8,10 +8,10 @@ void atask_labels(const struct atask *t, struct str_map *out)
 {
 	const struct md_container_spec *c = t->rec.task.spec.container;
 	const struct image *im = t->rec.image_id ? images_kept(t->a->images, t->rec.image_id) : NULL;
-	for (size_t i = 0; im && i < im->config.labels.n; i++)
-		smap_set(out, im->config.labels.v[i].key, im->config.labels.v[i].value);
-	for (size_t i = 0; c && i < c->labels.n; i++)
-		smap_set(out, c->labels.v[i].key, c->labels.v[i].value);
+	if (im)
+		smap_set_all(out, &im->config.labels);
+	if (c)
+		smap_set_all(out, &c->labels);
 	if (!md_task_standalone(&t->rec.task)) {
 		smap_set(out, "com.docker.swarm.node.id", t->rec.node_id ? t->rec.node_id : "");
 		smap_set(out, "com.docker.swarm.service.id", t->rec.task.service.s);

@@ -93,8 +93,8 @@ void container_status(const struct agent_container *c, int64_t now, char out[96]
 void container_labels(const struct agent_container *c, struct str_map *out)
 {
 	const struct md_task *t = c->task;
-	for (size_t i = 0; t->spec.container && i < t->spec.container->labels.n; i++)
-		smap_set(out, t->spec.container->labels.v[i].key, t->spec.container->labels.v[i].value);
+	if (t->spec.container)
+		smap_set_all(out, &t->spec.container->labels);
 	if (ID_EMPTY(t->service))
 		return;
 	smap_set(out, "com.docker.swarm.node.id", t->node.s);

@@ -105,6 +105,31 @@ static void label_order_means_nothing(void **)
 	sch_free(&md_service_schema, b);
 }
 
+/* A search for each key would take many minutes. */
+static void large_maps_are_merged_and_compared(void **)
+{
+	constexpr size_t n = 200'000;
+	struct md_service *a = sch_new(&md_service_schema), *b = sch_new(&md_service_schema);
+	struct str_map *x = &a->spec.labels, *y = &b->spec.labels;
+	*x = (struct str_map){ .v = xcalloc(n, sizeof(*x->v)), .n = n };
+	for (size_t i = 0; i < n; i++)
+		x->v[i] = (struct str_pair){ xasprintf("key%zu", i), xstrdup("new") };
+
+	smap_set(y, x->v[n - 1].key, "old");
+	smap_set_all(y, x);
+	assert_int_equal(y->n, n);
+	assert_string_equal(y->v[0].value, "new");
+	assert_true(sch_equal(&md_service_schema, a, b));
+
+	str_set(&y->v[n / 2].value, "other");
+	assert_false(sch_equal(&md_service_schema, a, b));
+	str_set(&y->v[n / 2].value, "new");
+	str_set(&y->v[n / 2].key, "other");
+	assert_false(sch_equal(&md_service_schema, a, b));
+	sch_free(&md_service_schema, a);
+	sch_free(&md_service_schema, b);
+}
+
 static void every_truncation_is_refused_or_harmless(void **)
 {
 	struct md_service *a = sample();
@@ -186,6 +211,7 @@ int main(void)
 		cmocka_unit_test(encoding_gives_back_what_went_in),
 		cmocka_unit_test(copies_are_deep_and_differences_are_seen),
 		cmocka_unit_test(label_order_means_nothing),
+		cmocka_unit_test(large_maps_are_merged_and_compared),
 		cmocka_unit_test(every_truncation_is_refused_or_harmless),
 		cmocka_unit_test(unknown_tags_are_skipped),
 		cmocka_unit_test(inner_objects_have_their_length_before_them),

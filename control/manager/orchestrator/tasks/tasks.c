@@ -106,8 +106,7 @@ struct md_task *orch_new_task(struct orch *orch, const struct md_service *svc, u
 	mesh_id_set(t->node.s, node);
 	t->slot = slot;
 	t->service_name = xstrdup(svc->spec.name);
-	for (size_t i = 0; i < svc->spec.labels.n; i++)
-		smap_set(&t->service_labels, svc->spec.labels.v[i].key, svc->spec.labels.v[i].value);
+	smap_set_all(&t->service_labels, &svc->spec.labels);
 	if (svc->spec.endpoint)
 		sch_copy(&md_endpoint_spec_schema, &t->endpoint, svc->spec.endpoint);
 	t->spec_version = svc->spec_version;
