@@ -288,6 +288,8 @@ static int run_rollback(struct cli *c, struct mesh_err *err)
 	if (!flag_bool(c, "with-jobs"))
 		leave_jobs_out(&r, newest, prunable);
 	fflush(stdout);
+	EACH(note, jo(kept, "Notes"))
+		fprintf(stderr, "note: %s\n", js(note, ""));
 
 	rc = warn_of_replicas(c, json_array_get(jo(stack, "Releases"), 0), newest, kept, err);
 	if (rc)

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/text/base64.h"
 #include "base/core/buf.h"
@@ -181,35 +180,9 @@ static int config_inspect(struct cli *c, struct mesh_err *err)
 	return inspect_each(c, "/configs", "", flag_bool(c, "pretty") ? config_pretty : NULL, err);
 }
 
-/* Returns true if kept releases need the object. Docker's engine lacks the route, and the removal reports other errors. */
-static bool warn_of_releases(struct cli *c, const char *path, const char *name)
-{
-	CLEAN_FREE char *arg = url_dup(name);
-	CLEAN_BUF struct buf list = { 0 };
-	JSON_CLEAN releases = NULL;
-	struct mesh_err ignored = { 0 };
-
-	if (api_get(c, &releases, &ignored, "/_mesh%s/%s/releases", path, arg))
-		return false;
-
-	EACH(one, releases)
-		buf_printf(&list, "%srelease %lld of %s", list.len ? ", " : "", (long long)ji(one, "Number"),
-		           js(one, "Stack"));
-	if (list.len)
-		fprintf(stderr, "warning: without %s, no rollback can return to %s\n", name, buf_str(&list));
-	return list.len > 0;
-}
-
-/* A script is not asked, because it may remove the old secret after each change of a password. */
 static int remove_files(struct cli *c, const char *path, struct mesh_err *err)
 {
-	bool is_needed = false;
-
-	for (int i = 0; i < c->nargs && !flag_bool(c, "force"); i++)
-		is_needed |= warn_of_releases(c, path, c->args[i]);
-	if (is_needed && isatty(STDIN_FILENO) && !confirm("Remove it all the same?"))
-		return mesh_fail(err, MESH_E_IN_USE, "nothing was removed");
-	return remove_each(c, path, "", err);
+	return remove_each(c, path, flag_bool(c, "force") ? "?force=1" : "", err);
 }
 
 static int secret_rm(struct cli *c, struct mesh_err *err)
@@ -223,7 +196,7 @@ static int config_rm(struct cli *c, struct mesh_err *err)
 }
 
 static const struct flag rm_flags[] = {
-	{ "force", 'f', F_BOOL, NULL, NULL, "Do not ask if a kept release needs it" },
+	{ "force", 'f', F_BOOL, NULL, NULL, "Destroy it even if no rollback can then return to a kept release" },
 };
 
 static const struct flag secret_create_flags[] = {

@@ -18,7 +18,7 @@ import pytest
 from any_name import serve_any_name
 from browser import Browser, Dashboard
 from door import Door
-from meshlab import IMAGE, IMAGE2, IMAGES, MESHCTL, SLOW, Lab, wait_for
+from meshlab import IMAGE, IMAGE2, IMAGES, SLOW, Lab, wait_for
 from repository import Repository
 
 pytestmark = pytest.mark.early
@@ -498,7 +498,8 @@ def test_a_rollback_changes_only_what_it_has_shown_and_keeps_its_secrets(bare: S
     page, lab = bare.page, bare.lab
 
     def deploy(password: str, *names: str) -> None:
-        services = {name: {"image": IMAGE, "secrets": ["key"], "deploy": {"replicas": 0}} for name in names}
+        key = {"source": "key", "target": f"key{password[-1]}"}  # At another path, the second secret is no successor of the first.
+        services = {name: {"image": IMAGE, "secrets": [key], "deploy": {"replicas": 0}} for name in names}
         lab.meshctl(1, "stack", "deploy", "-q", "--detach=false", "-c", "-", "bank", stdin=json.dumps({"services": services, "secrets": {"key": {"content": password}}}))
 
     deploy("hunter2", "one")
@@ -532,12 +533,6 @@ def test_a_rollback_changes_only_what_it_has_shown_and_keeps_its_secrets(bare: S
     page.sees("(hidden)", ".CodeMirror")
     assert "hunter" not in page.js("document.body.textContent")
 
-    keyboard, terminal = os.openpty()
-    os.write(keyboard, b"n\n")
-    assert lab.spawn(None, MESHCTL, "secret", "rm", "bank_key", env=lab.node(1).client_env(), stdin=terminal).wait() == 1
-    os.close(keyboard)
-    os.close(terminal)
-    assert "no rollback can return to release 1 of bank" in lab.meshctl(1, "secret", "rm", "bank_key", stdin="").stderr
     lab.meshctl(1, "stack", "rm", "bank")
 
 

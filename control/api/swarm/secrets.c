@@ -9,6 +9,7 @@
 #include "control/api/swarm/secrets.h"
 #include "control/api/swarm/versions.h"
 #include "control/manager/feature/feature.h"
+#include "control/manager/feature/removal.h"
 #include "control/model/container/tmpl.h"
 #include "control/model/objects/service.h"
 #include "control/model/routes/certificate.h"
@@ -311,9 +312,17 @@ static int remove_object(struct req *r, struct store_tx *tx, enum store_kind k, 
 	int rc = api_find(r, k, &found, err);
 	if (!rc)
 		rc = api_secret_check_removal(r->store, k, found, err);
-	if (!rc)
-		store_tx_delete(tx, k, ((const struct md_meta *)found)->id);
-	return rc;
+	if (rc)
+		return rc;
+
+	const struct secret_removal removal = { k, found, req_flag(r, "force"), r->api->ops->rng(r->api->arg) };
+	FEATURE_EACH(f, before_secret_removal) {
+		rc = f->before_secret_removal(tx, &removal, err);
+		if (rc)
+			return rc;
+	}
+	store_tx_delete(tx, k, ((const struct md_meta *)found)->id);
+	return 0;
 }
 
 static int build_secret_remove(struct req *r, struct store_tx *tx, struct mesh_err *err)

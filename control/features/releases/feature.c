@@ -4,6 +4,7 @@
 #include "control/features/releases/cancel.h"
 #include "control/features/releases/history.h"
 #include "control/features/releases/progress.h"
+#include "control/features/releases/removed.h"
 #include "control/features/releases/rollout.h"
 #include "control/features/releases/start.h"
 #include "control/manager/orchestrator/step/agenda.h"
@@ -18,7 +19,7 @@ constexpr size_t OTHER_CHANGES_BYTES = 1536 << 10;
 
 struct driver {
 	struct map running; /* This maps the id of a running release to its marks for release_progress. */
-	bool sweep;         /* A stack may have lost its last object. */
+	bool sweep;         /* A stack may have lost its last object, or the copy of a config its last release. */
 	bool ticked;        /* The releases were due in the leader's present step. */
 };
 
@@ -58,6 +59,9 @@ static void on_event(struct feature_ctx *c, const struct store_event *ev)
 	if (k != STORE_RELEASE)
 		return;
 
+	if (deleted)
+		sweep_soon(c);
+
 	const struct md_release *r = deleted ? ev->old : ev->new;
 	if (store_tasks_of_service(c->orch->s, r->meta.id).n)
 		orch_dirty(c->orch,
@@ -81,8 +85,10 @@ static void step(struct feature_ctx *c)
 		return;
 	c->due = d->running.count ? orch->now + TICK_NS : NEVER;
 
-	if (d->sweep)
+	if (d->sweep) {
 		releases_sweep(orch->tx);
+		removed_sweep(orch->tx);
+	}
 	d->sweep = false;
 
 	MAP_FOREACH(&d->running, e) {
@@ -157,6 +163,7 @@ extern const struct feature_findings releases_findings;
 const struct feature releases_feature = {
 	.before_update = before_update,
 	.admitted = cancel_for_update,
+	.before_secret_removal = removed_prepare,
 	.size = sizeof(struct driver),
 	.open = sweep_soon,
 	.close = driver_close,

@@ -17,6 +17,7 @@ struct dp_node;
 struct dp_service;
 struct exposure;
 struct reconcile;
+struct secret_removal;
 struct md_labels;
 struct wire_loads;
 struct wire_moved;
@@ -100,6 +101,8 @@ struct feature {
 	/* Keep a secret: one that a service uses beside those of its spec, and one that the feature itself needs. */
 	bool (*uses_secret)(const struct store *s, const struct md_service *svc, const char *secret_id);
 	int (*check_secret_removal)(const struct store *s, const struct md_secret *secret, struct mesh_err *err);
+	/* A request is about to remove a secret or config that nothing uses (control/manager/feature/removal.h). */
+	int (*before_secret_removal)(struct store_tx *tx, const struct secret_removal *removal, struct mesh_err *err);
 
 	/* The swarm goes on from a state that may be behind its nodes. self: the only manager. */
 	void (*restored)(struct store_tx *tx, const char *self);

@@ -39,6 +39,39 @@ def names(lab: Lab, kind: str = "services", k: int = 1) -> list[str]:
     return sorted(o["Spec"]["Name"] for o in lab.get(k, f"/{kind}"))
 
 
+def test_a_rollback_outlasts_the_removal_of_secrets_and_configs(lab: Lab) -> None:
+    def release(n: int, *more: str) -> None:
+        web = {**IDLE, "environment": [f"N={n}"], "secrets": ["token", *more], "configs": [{"source": "page", "target": "/page"}]}
+        secrets = {"token": {"external": True, "name": f"token{n}"}, **{name: {"external": True} for name in more}}
+        lab.meshctl(1, "secret", "create", f"token{n}", "-", stdin=f"word {n}")
+        lab.meshctl(1, "config", "create", f"page{n}", "-", stdin=f"page {n}")
+        deploy(lab, text({"web": web}, secrets=secrets, configs={"page": {"external": True, "name": f"page{n}"}}), "--detach=false")
+
+    lab.meshctl(1, "secret", "create", "dropped", "-", stdin="x")
+    release(1, "dropped")
+    release(2)
+    lab.docker(1, "secret", "rm", "token1")
+    lab.docker(1, "config", "rm", "page1")
+    for client in lab.meshctl, lab.docker:
+        said = client(1, "secret", "rm", "dropped", rc=1).stderr
+        assert "needed by release 1 of s" in said and "meshctl secret rm --force dropped" in said
+    copy, other = names(lab, "configs")
+    assert names(lab, "secrets") == ["dropped", "token2"] and copy.startswith("page1:") and other == "page2"
+    assert "needed by release 1 of s" in lab.meshctl(1, "config", "rm", copy, rc=1).stderr
+
+    assert "token1 was removed, so service s_web gets its successor token2" in lab.meshctl(1, "stack", "rollback", "s").stderr
+    lab.meshctl(1, "service", "scale", "-d", "s_web=1")
+    assert lab.exec(lab.wait_running("s_web", 1)[0], "sh", "-c", "echo $N; cat /run/secrets/token /page").stdout == "1\nword 2page 1"
+
+    release(3)
+    lab.meshctl(1, "secret", "rm", "token2")
+    lab.meshctl(1, "stack", "rollback", "--dry-run", "--to", "1", "s")
+    lab.meshctl(1, "secret", "rm", "--force", "dropped")
+    assert "secret not found: dropped" in lab.meshctl(1, "stack", "rollback", "--to", "1", "s", rc=1).stderr
+    lab.docker(1, "stack", "rm", "s")
+    wait_for(lambda: names(lab, "configs") == ["page2", "page3"], 30, "the copy to go with its releases")
+
+
 def test_a_rollback_brings_back_services_networks_and_secrets(lab: Lab) -> None:
     def file(word: str, **more: Any) -> str:
         return text({"web": {"secrets": ["key"]}, **more}, secrets={"key": {"content": word}}, networks={"back": {"internal": True}})

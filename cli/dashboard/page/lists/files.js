@@ -40,7 +40,7 @@ function names(spec, { ID }) {
 const usersOf = file => [...cluster.services.values()].filter(s => names(s.Spec, file));
 
 /**
- * The page removes nothing that a kept release needs.
+ * The daemon refuses to remove what a kept release cannot do without, and names those releases beforehand.
  * @param {Kind} kind @param {StoredFile} file @returns {import('../parts/dialog.js').Action}
  */
 function remove(kind, file) {
@@ -56,10 +56,11 @@ function remove(kind, file) {
 		if (!needing.length) return former.length > 0 && notice('warning', `${former.map(s => s.Spec.Name).join(', ')} can then no longer roll back to the previous spec.`);
 		const kept = needing.map(r => `release ${r.Number} of ${r.Stack}`).sort(compare).join(', ');
 		return notice('warning', h('p', null, `Kept releases need it: ${kept}. Without it, no rollback can return to them.`),
-			h('p.quiet', null, 'If it has leaked, run the command yourself.'));
+			h('p.quiet', null, 'If it has leaked, run the command yourself, with --force.'));
 	}
 
-	return { ...removal(kind, Name, 'Its contents are lost. No service uses it now.'), body: () => loaded(releases, consequences), ready: () => releases.value?.length === 0 };
+	const fate = kind === 'secret' ? 'Its contents are lost, and a rollback takes the secret that has replaced it.' : 'A copy stays while a kept release has it.';
+	return { ...removal(kind, Name, `No service uses it now. ${fate}`), body: () => loaded(releases, consequences), ready: () => releases.value?.length === 0 };
 }
 
 /**

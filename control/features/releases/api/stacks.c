@@ -4,6 +4,7 @@
 #include "base/spec/shipped.h"
 #include "control/features/releases/api/handlers.h"
 #include "control/features/releases/history.h"
+#include "control/features/releases/removed.h"
 #include "control/features/releases/rollout.h"
 #include "control/features/releases/states.h"
 #include "control/manager/feature/feature.h"
@@ -160,12 +161,17 @@ static void api_mesh_stack_plan(struct req *r)
 	if (!found)
 		return;
 
-	const struct md_release_plan *plan = release_plan(r->store, found);
+	SCH_LOCAL(md_release_plan, plan);
+	CLEAN_STRS struct str_list notes = { 0 };
+	removed_replace(r->store, found, &plan, &notes);
+
 	struct jw w = jw_begin('{');
-	md_json_members(&w, &md_release_plan_schema, plan, 0, md_release_plan_schema.n);
+	md_json_members(&w, &md_release_plan_schema, &plan, 0, md_release_plan_schema.n);
+	if (notes.n)
+		jw_kstrs(&w, "Notes", &notes);
 	jw_kopen(&w, "Networks", '[');
-	for (size_t i = 0; i < plan->networks.n; i++)
-		jw_raw(&w, plan->networks.v[i]);
+	for (size_t i = 0; i < plan.networks.n; i++)
+		jw_raw(&w, plan.networks.v[i]);
 	jw_close(&w, ']');
 	req_reply_close(r, 200, &w);
 }
@@ -195,13 +201,14 @@ static void reply_needing(struct req *r, enum store_kind k)
 	if (!object)
 		return;
 
+	CLEAN_VEC struct releases lost = { 0 };
+	removed_list_lost(r->store, k, object, &lost);
+
 	struct jw w = jw_begin('[');
-	STORE_EACH(r->store, STORE_RELEASE, struct md_release, release) {
-		if (!plan_names(release_plan(r->store, release), k, store_name_of(k, object)))
-			continue;
+	for (size_t i = 0; i < lost.len; i++) {
 		jw_open(&w, '{');
-		jw_kstr(&w, "Stack", release->stack);
-		jw_kint(&w, "Number", (int64_t)release->number);
+		jw_kstr(&w, "Stack", lost.data[i]->stack);
+		jw_kint(&w, "Number", (int64_t)lost.data[i]->number);
 		jw_close(&w, '}');
 	}
 	jw_close(&w, ']');
