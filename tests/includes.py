@@ -132,7 +132,7 @@ OWNER = {
     r"curl/.*": r"control/helpers/registry/",
     r"microhttpd\.h": r"control/api/|cli/dashboard/server\.c",
     r"jansson\.h": r"control/(api|agent|image|distribution|doctor)/|control/model/(json\.[ch]|gojson_read\.c|tmpl\.c|log/source\.c)|cli/|base/spec/|base/go",
-    r"yaml\.h": r"cli/|control/agent/device/document\.c",
+    r"yaml\.h": r"cli/|base/spec/stack_text\.c|control/agent/device/document\.c",
     r"libsmartcols.*": r"cli/",
 }
 # Pure folders must not include headers for I/O, time or randomness.

@@ -8,9 +8,9 @@
 #include <string.h>
 
 #include "base/core/mem.h"
+#include "base/spec/stack_text.h"
 #include "cli/compose/dialect.h"
 #include "cli/compose/dotenv.h"
-#include "cli/compose/hidden.h"
 #include "cli/compose/imports.h"
 #include "cli/core/text.h"
 
@@ -320,27 +320,9 @@ static void profiles(struct check *ck, struct cv *services)
 	}
 }
 
-/* Replaces non-breaking spaces in indentation, as in text copied from web pages. */
-static bool plain_indent(struct buf *text)
-{
-	size_t n = 0;
-	bool leading = true, any = false;
-
-	for (size_t i = 0; i < text->len; i++) {
-		const uint8_t *p = text->data + i;
-		bool hard = leading && i + 1 < text->len && p[0] == 0xc2 && p[1] == 0xa0;
-		leading = *p == '\n' || (leading && (*p == ' ' || hard));
-		text->data[n++] = hard ? ' ' : *p;
-		i += hard;
-		any = any || hard;
-	}
-	text->len = n;
-	return any;
-}
-
 static void note_hidden(struct check *ck, const char *file, const char *text, const struct cv *root)
 {
-	CLEAN_FREE char *hidden = hidden_text(text, root);
+	CLEAN_FREE char *hidden = cv_get(root, "secrets") ? stack_text_hide(text) : NULL;
 
 	if (hidden)
 		smap_set(&ck->c->hidden, file, hidden);
@@ -356,7 +338,7 @@ int load_yaml(struct check *ck, const struct compose_file *f, struct cv **root, 
 		                 COMPOSE_MAX_FILE >> 20);
 	buf_put(&text, f->text, f->len);
 	rc = text_plain(&text, f->name, err);
-	if (!rc && plain_indent(&text)) {
+	if (!rc && stack_text_plain_indent(&text)) {
 		CLEAN_FREE char *w =
 			xasprintf("%s: indented with non-breaking spaces, which are read as spaces", f->name);
 		strs_add(&ck->c->warnings, w);

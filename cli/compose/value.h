@@ -51,7 +51,6 @@ struct cv {
 	enum cv_kind kind;
 	uint8_t flags;
 	int line;
-	uint32_t begin, end; /* A scalar of yaml_read has these characters of its text, also through an alias. */
 	const char *file;
 	const char *s; /* scalars: the text */
 	int64_t i;     /* CV_INT, CV_BOOL */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Reads YAML into values. Only this file uses libyaml. */
+/* Reads YAML into values. */
 #include <ctype.h>
 #include <errno.h>
 #include <math.h>
@@ -164,8 +164,6 @@ static int copy(struct reader *r, const struct cv *from, struct cv **out, size_t
 		return rc;
 	struct cv *v = cv_new(r->a, from->kind, from);
 	v->s = from->s;
-	v->begin = from->begin;
-	v->end = from->end;
 	r->a->text += strlen(from->s);
 	v->i = from->i;
 	v->f = from->f;
@@ -283,8 +281,6 @@ static int on_scalar(struct reader *r, const yaml_event_t *e, struct mesh_err *e
 	struct cv *v = cv_new(r->a, CV_STR, NULL);
 	v->file = r->file;
 	v->line = (int)line + 1;
-	v->begin = (uint32_t)e->start_mark.index;
-	v->end = (uint32_t)e->end_mark.index;
 	v->s = arena_str(r->a, text, len);
 	int rc = 0;
 	const char *why = e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE ? plain_mistake(text, len) : NULL;

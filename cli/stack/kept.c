@@ -36,7 +36,7 @@ static json_t *described(const char *stack, const json_t *specs, const json_t *n
 	                 "Variables");
 }
 
-/* Version 0.5.0 has kept files with the contents of their secrets. */
+/* A manager of version 0.5.0 returns files with the contents of their secrets. */
 static int fetch_source(struct cli *c, const char *stack, struct kept *k, struct mesh_err *err)
 {
 	struct stack_files in __attribute__((cleanup(stack_files_fini))) = { .stack = stack };

@@ -152,9 +152,24 @@ def test_the_contents_of_secrets_are_not_kept(s: Stack) -> None:
 
     # This release is as version 0.5.0 has made it.
     (s.folder / "part.yml").unlink()
-    old = {"Files": [{"Name": "old.yml", "Text": "secrets: {a: {content: hunter5}}"}], "Read": {}, "Variables": {}}
+    s.lab.meshctl(1, "secret", "create", "ed_c", "-", stdin="hunter7")
+    config = "secrets: {z: {content: open}}"
+    s.lab.meshctl(1, "config", "create", "looks-like-a-stack", "-", stdin=config)
+    main = f"include: [/part.yml, /wide.yml]\nservices: {{web: {{image: '{IMAGE}', secrets: [a, b], deploy: {{replicas: 0}}}}}}\nsecrets:\n  a: {{content: hunter5}}\n"
+    old = {"Files": [{"Name": "old.yml", "Text": "\ufeff" + main.replace("\n  ", "\r\n\xa0\xa0")}], "Folder": "/", "Variables": {},
+           "Read": {"/part.yml": "secrets: {b: {content: hunter6}}", "/config": config},
+           "Binary": {"/wide.yml": base64.b64encode("secrets: {c: {content: hunter7}}".encode("utf-16")).decode()}}
     assert s.lab.raw(1, "POST", "/_mesh/stacks/ed/releases", {"Steps": [{"Kind": "service", "Action": "keep", "Name": "ed_web"}], "Source": old})[0] == 201
-    assert s.file().stdout == 'secrets: {a: {content: "(hidden)"}}'
+    shown = s.lab.get(1, "/_mesh/stacks/ed/source")
+    assert shown["Files"][0]["Text"] == s.file().stdout == main.replace("hunter5", '"(hidden)"')
+    assert shown["Read"] == {"/part.yml": 'secrets: {b: {content: "(hidden)"}}', "/config": config}
+    assert base64.b64decode(shown["Binary"]["/wide.yml"]) == b'secrets: {c: {content: "(hidden)"}}'
+
+    number = s.lab.get(1, "/_mesh/stacks/ed/status")["Number"]
+    s.edit("replicas: 0", "replicas: 0, labels: [c=d]")
+    assert secrets() == ["ed_a.2", "ed_b"] and s.spec("web")["Labels"]["c"] == "d"
+    s.lab.meshctl(1, "stack", "rollback", "--to", str(number), "ed")
+    assert "c" not in s.spec("web")["Labels"] and s.lab.get(1, "/_mesh/stacks/ed/source") == shown
 
 
 def test_an_edit_is_refused_if_the_stack_has_changed(s: Stack) -> None:

@@ -20,7 +20,6 @@
 #include "cli/compose/braces.c"
 #include "cli/compose/schema.c"
 #include "cli/compose/merge.c"
-#include "cli/compose/hidden.c"
 #include "cli/compose/load.c"
 #include "cli/compose/dialect.c"
 #include "cli/compose/dotenv.c"

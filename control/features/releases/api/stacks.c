@@ -3,6 +3,7 @@
 #include "base/os/clock.h"
 #include "base/spec/shipped.h"
 #include "control/features/releases/api/handlers.h"
+#include "control/features/releases/api/source.h"
 #include "control/features/releases/history.h"
 #include "control/features/releases/removed.h"
 #include "control/features/releases/rollout.h"
@@ -189,8 +190,9 @@ static void api_mesh_stack_source(struct req *r)
 		return;
 	}
 
+	CLEAN_FREE char *shown = source_shown(r->store, source);
 	struct jw w = { 0 };
-	jw_raw(&w, source);
+	jw_raw(&w, shown);
 	req_reply_json(r, 200, &w);
 }
 

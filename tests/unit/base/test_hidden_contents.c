@@ -2,10 +2,8 @@
 /* The contents of secrets leave a stack file in whatever way YAML spells them, and all else stays. */
 #include "tests/support/test.h"
 
-#include "cli/compose/hidden.c"
-#include "cli/compose/mistakes.c"
-#include "cli/compose/value.c"
-#include "cli/compose/yaml.c"
+#include "base/core/mem.h"
+#include "base/spec/stack_text.h"
 
 #define HIDDEN "\"" HIDDEN_CONTENT "\""
 
@@ -23,25 +21,24 @@ static void contents_are_hidden(void **)
 		{ "x-a: &a {content: hush}\nsecrets: {a: {<<: *a}}",
 		  "x-a: &a {content: " HIDDEN "}\nsecrets: {a: {<<: *a}}" },
 		{ "secrets: {a: {content: '${A:-hush}'}}", "secrets: {a: {content: " HIDDEN "}}" },
-		{ "secrets: {a: {content: &a same}}\nservices: {s: {user: *a}}",
-		  "secrets: {a: {content: &a same}}\nservices: {s: {user: *a}}" },
+		{ "secrets: {a: {content: &a same}}\nservices: {s: {user: *a}}", nullptr },
 		{ "secrets: {a: {content: '${A}'}, b: {content: $B}, c: {content: }, d: }", nullptr },
+		{ "x-a: &a {secrets: {a: {content: hush}}}\n<<: [*a]",
+		  "x-a: &a {secrets: {a: {content: " HIDDEN "}}}\n<<: [*a]" },
+		{ "secrets: &a {<<: *a, b: {content: ~}}", nullptr },
+		{ "NAME=value\nOTHER=[", nullptr },
+		{ "", nullptr },
 		{ "secrets: [content]\nconfigs: {a: {content: open}}", nullptr },
 	};
 
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
-		struct arena arena = { 0 };
-		struct cv *root;
-		assert_int_equal(yaml_read(&arena, "s.yml", rows[i][0], strlen(rows[i][0]), &root, nullptr), 0);
-
-		CLEAN_FREE char *hidden = hidden_text(rows[i][0], root);
+		CLEAN_FREE char *hidden = stack_text_hide(rows[i][0]);
 		assert_string_equal(hidden ?: "nothing", rows[i][1] ?: "nothing");
-		arena_fini(&arena);
 	}
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = { cmocka_unit_test(contents_are_hidden) };
-	return cmocka_run_group_tests_name("compose_hidden", tests, nullptr, nullptr);
+	return cmocka_run_group_tests_name("stack_text", tests, nullptr, nullptr);
 }
