@@ -14,7 +14,7 @@
 struct post {
 	char *id; /* This names the webhook among those of its feature. */
 	char *url;
-	char *header;      /* It may be NULL. */
+	char *header;      /* Tabs part several. It may be NULL. */
 	char *body;        /* It is JSON. Without it the request is a GET. */
 	char *refusal;     /* The post cannot be made for this reason, which counts as a failed attempt. */
 	int64_t at;        /* The post tells of something that happened at this time. */

@@ -20,6 +20,7 @@ class Request:
     body: Any
     status: int
     at: float
+    headers: dict[str, str]
 
 
 class Webhook:
@@ -37,7 +38,7 @@ class Webhook:
                 pass
 
             def answer(self, status: int, body: Any) -> None:
-                hook.requests.append(Request(self.command, self.path, body, status, time.monotonic()))
+                hook.requests.append(Request(self.command, self.path, body, status, time.monotonic(), dict(self.headers)))
                 self.send_response(status)
                 if status == 429:
                     self.send_header("Retry-After", str(hook.RETRY_AFTER))

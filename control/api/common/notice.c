@@ -7,10 +7,6 @@
 #include "control/api/common/push.h"
 #include "control/manager/store/secret_text.h"
 
-#define LEFT_ANGLE "\u2039"
-#define RIGHT_ANGLE "\u203a"
-#define ZERO_WIDTH_SPACE "\u200b"
-
 /* Is the URL's part before its path "[LOGIN@]HOST[:PORT]"? A password with a slash ends that part early. */
 static bool has_host(const char *text)
 {
@@ -58,8 +54,10 @@ void notice_post(const struct store *s, const struct md_notify *n, const char *j
 	if (secret_text(s, n->secret, &secret, &err))
 		p->refusal = xstrdup(err.msg);
 	CLEAN_FREE char *signature = secret ? push_signature(secret, json, strlen(json)) : NULL;
-	if (signature)
-		p->header = xasprintf("X-Hub-Signature-256: %s", signature);
+	if (signature) {
+		free(p->header);
+		p->header = xasprintf("X-Hub-Signature-256: %s\t%s", signature, about->header ?: "");
+	}
 	free_secret(secret);
 }
 
@@ -67,26 +65,6 @@ void notice_attempted(struct md_notify *n, const char *error, bool last)
 {
 	str_set(&n->error, error);
 	n->attempts = last ? 0 : n->attempts + 1;
-}
-
-/*
- * Slack reads mentions and links between angle brackets. Mattermost and Discord read them after an "@" that begins a word.
- * Their ways to escape these differ, so the characters are replaced or parted from what follows.
- */
-void notice_put_text(struct buf *out, const char *text)
-{
-	for (const char *p = text; *p; p++) {
-		bool begins_word = p == text || !isalnum((unsigned char)p[-1]);
-		if (*p == '<')
-			buf_puts(out, LEFT_ANGLE);
-		else if (*p == '>')
-			buf_puts(out, RIGHT_ANGLE);
-		else
-			buf_put(out, p, 1);
-
-		if ((*p == '@' && begins_word) || (*p == '`' && p[1] == '`'))
-			buf_puts(out, ZERO_WIDTH_SPACE);
-	}
 }
 
 char *notice_origin(const char *url)

@@ -8,12 +8,10 @@
 
 /* Checks the URL and the secret. */
 [[nodiscard]] int notice_check(const struct store *s, const struct md_notify *n, struct mesh_err *err);
-/* Adds a post of the JSON to the webhook, signed if that has a secret. about has the post's id, time and number. */
+/* Adds a post of the JSON to the webhook, signed if that has a secret. about has the post's id, time, number and header. */
 void notice_post(const struct store *s, const struct md_notify *n, const char *json, const struct post *about,
                  struct posts *out);
 /* Stores the result of an attempt. error is NULL if the receiver has taken the post, and last says that none follows. */
 void notice_attempted(struct md_notify *n, const char *error, bool last);
-/* Appends users' text so that a chat finds no mention, link or end of a code block in it. */
-void notice_put_text(struct buf *out, const char *text);
 /* The URL without its login and path, either of which may be a token. The caller frees it. */
 char *notice_origin(const char *url);

@@ -2,6 +2,7 @@
 /* The leader's runs of backups, and its posts about them. A run that the store shows as started is made by whoever leads. */
 #include "base/os/log.h"
 #include "base/text/utf8.h"
+#include "control/api/common/chat.h"
 #include "control/api/common/notice.h"
 #include "control/effects/jobs.h"
 #include "control/features/backups/restores.h"
@@ -149,8 +150,10 @@ static void posts(struct runner *r, struct posts *out)
 	CLEAN_BUF struct buf json = { 0 };
 	int64_t at = backup_notice(b, r->now, &json);
 	if (at)
-		notice_post(r->env->store, b->notify, buf_str(&json),
-		            &(struct post){ .id = (char[]){ MD_BACKUP_ID }, .at = at }, out);
+		notice_post(
+			r->env->store, b->notify, buf_str(&json),
+			&(struct post){ .id = (char[]){ MD_BACKUP_ID }, .header = (char[]){ CHAT_URGENT }, .at = at },
+			out);
 }
 
 static bool posted(struct runner *, struct store_tx *tx, const struct post *p, const char *error, bool last)

@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "base/text/repository.h"
+#include "control/api/common/chat.h"
 #include "control/api/common/notice.h"
 #include "control/features/backups/restores.h"
 #include "control/manager/orchestrator/updates/replace.h"
@@ -389,14 +390,12 @@ int64_t backup_notice(const struct md_backup *b, int64_t now, struct buf *json)
 		           st->paused ? ", because the swarm was restored" : "");
 
 	const char *state = has_failed ? "failed" : "late";
-	CLEAN_FREE char *plain = xasprintf("Backup: %s: %.1000s", state, buf_str(&message));
-	CLEAN_BUF struct buf text = { 0 };
-	notice_put_text(&text, plain);
+	CLEAN_FREE char *title = xasprintf("Backup: %s", state);
 	struct jw w = jw_begin('{');
 	jw_kstr(&w, "State", state);
 	jw_kstr(&w, "Message", buf_str(&message));
 	jw_ktime(&w, "CompleteAt", st->complete_at);
-	jw_kstr(&w, "text", buf_str(&text));
+	chat_write(&w, &(struct chat_message){ .title = title, .text = buf_str(&message) });
 	jw_close(&w, '}');
 	*json = w.b;
 	return MAX(failed_at, late_at);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/follow/webhook.h"
 
+#include "control/api/common/chat.h"
 #include "control/api/common/notice.h"
 #include "control/model/json.h"
 #include "control/model/stacks/release.h"
@@ -32,8 +33,6 @@ static void put_release(struct jw *w, const struct md_release *r, const char *st
 	if (!streq(r->commit, ""))
 		buf_printf(&text, ", commit %.12s", r->commit);
 	buf_printf(&text, ": %s", state);
-	if (!streq(r->message, ""))
-		buf_printf(&text, ": %.1000s", r->message);
 
 	jw_kstr(w, "Stack", r->stack);
 	jw_kint(w, "Release", (int64_t)r->number);
@@ -43,10 +42,7 @@ static void put_release(struct jw *w, const struct md_release *r, const char *st
 	jw_kstr(w, "Author", r->author);
 	jw_kint(w, "RollbackOf", (int64_t)r->rollback_of);
 	jw_ktime(w, "EndedAt", r->ended_at);
-
-	CLEAN_BUF struct buf safe = { 0 };
-	notice_put_text(&safe, buf_str(&text));
-	jw_kstr(w, "text", buf_str(&safe));
+	chat_write(w, &(struct chat_message){ .title = buf_str(&text), .text = r->message });
 }
 
 void webhook_next(const struct store *s, const struct md_follow *f, struct posts *out)
@@ -72,7 +68,10 @@ void webhook_next(const struct store *s, const struct md_follow *f, struct posts
 	put_release(&w, r, r == &failure && waits ? "waiting" : md_release_state_names.names[r->state]);
 	jw_close(&w, '}');
 
-	const struct post about = { .id = (char *)(uintptr_t)f->meta.id, .at = r->ended_at, .number = r->number };
+	char urgent[] = CHAT_URGENT;
+	struct post about = { .id = (char *)(uintptr_t)f->meta.id, .at = r->ended_at, .number = r->number };
+	if (r->state == MD_RELEASE_FAILED)
+		about.header = urgent;
 	notice_post(s, f->notify, buf_str(&w.b), &about, out);
 	buf_fini(&w.b);
 }

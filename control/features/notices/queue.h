@@ -5,8 +5,6 @@
 #include "base/core/buf.h"
 #include "control/model/objects/notices.h"
 
-#define NOTICE_BYTES_MAX 2000 /* Discord takes so many characters, and the other chats take more. */
-
 /* Appends a copy. A full queue gives up its oldest notice but one, because the first may be on its way. */
 void queue_add(struct md_notices_status *st, const struct md_notice *n);
 /* Appends the notices of the inbox that the queue has not got yet. */

@@ -19,7 +19,14 @@ static struct curl_slist *headers_of_json(const char *own)
 	headers = curl_slist_append(headers, "X-Title: {{if .Title}}{{.Title}}{{end}}");
 	headers = curl_slist_append(
 		headers, "X-Message: {{if .Details}}{{.Details}}{{else if .Plain}}{{.Plain}}{{else}}{{.text}}{{end}}");
-	return *own ? curl_slist_append(headers, own) : headers;
+
+	CLEAN_FREE char *lines = xstrdup(own);
+	for (char *rest = lines; rest;) {
+		const char *line = strsep(&rest, "\t");
+		if (*line)
+			headers = curl_slist_append(headers, line);
+	}
+	return headers;
 }
 
 static CURLcode post(CURL *h, const char *url, const char *header, const char *body)

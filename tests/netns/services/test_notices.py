@@ -167,6 +167,31 @@ def test_a_session_that_keeps_breaking_is_told(fresh_lab: Make) -> None:
         assert "keeps breaking" in l.meshctl(1, "why", "n2", rc=1).stdout
 
 
+def release(l: Lab, *keys: str, rc: int = 0) -> None:
+    file = f"services: {{web: {{image: '{IMAGE}', deploy: {{{', '.join(keys)}}}}}}}"
+    l.meshctl(1, "stack", "deploy", "--detach=false", "--wait-timeout", "1s" if rc else "1m", "-c", "-", "shop", stdin=file, rc=rc)
+
+
+def test_the_posts_of_a_stack_suit_all_chats(lab: Lab) -> None:
+    with Webhook(lab.netns(0), lab.client_addr) as hook:
+        lab.meshctl(1, "secret", "create", "hook", "-", stdin="sesame")
+        lab.meshctl(1, "stack", "notify", "--secret", "hook", hook.url, "shop")
+        release(lab, "replicas: 0")
+        release(lab, "placement: {constraints: [node.id==x]}", rc=1)
+        wait_for(lambda: len(hook.requests) == 2, 30, "two posts")
+        lab.meshctl(1, "stack", "notify", "--rm", "shop")
+
+    good, bad = hook.requests
+    assert good.body["text"] == "Stack shop, release 1: completed" and "X-Priority" not in good.headers
+    assert bad.body["Title"] == "Stack shop, release 2: failed" and bad.body["Details"] and bad.headers["X-Priority"] == "high"
+    for post in good, bad:
+        assert {"Stack", "Release", "State", "Message", "Commit", "Author", "RollbackOf", "EndedAt"} <= post.body.keys()
+        assert post.headers["X-Hub-Signature-256"].startswith("sha256=")
+        # Discord refuses a post without content, or with over 2000 characters of it.
+        assert post.body["content"] == post.body["text"] and 0 < len(post.body["content"]) <= 2000
+        assert post.body["allowed_mentions"] == {"parse": []}
+
+
 @pytest.mark.skipif(not shutil.which("ntfy"), reason="needs ntfy 2.10 or later, which Debian 12 lacks")
 def test_ntfy_shows_a_notice_as_text(fresh_lab: Make) -> None:
     l = fresh_lab(nodes=1, images=False)
@@ -177,3 +202,8 @@ def test_ntfy_shows_a_notice_as_text(fresh_lab: Make) -> None:
     send_test(l, 1)
     shown = json.loads(wait_for(lambda: l.curl(f"{topic}/json?poll=1").stdout, 10, "the message"))
     assert shown["title"] == "TEST cluster" and shown["message"].startswith("The leader reaches this webhook.") and "```" not in shown["message"]
+
+    l.meshctl(1, "stack", "notify", f"{topic}-releases", "shop")
+    l.meshctl(1, "stack", "deploy", "--resolve-image", "never", "-c", "-", "shop", stdin="services: {web: {image: none, deploy: {replicas: 0}}}")
+    shown = json.loads(wait_for(lambda: l.curl(f"{topic}-releases/json?poll=1").stdout, 20, "the release's message"))
+    assert shown["title"] == shown["message"] == "Stack shop, release 1: completed"

@@ -80,11 +80,11 @@ static void a_failed_run_is_repeated_once_and_then_late(void **)
 	assert_false(starts_at(&w, first - 1));
 	assert_true(starts_at(&w, first));
 	ends(&w, false);
-	assert_posts(&w, "failed: no room");
+	assert_posts(&w, "failed\\nno room");
 	assert_posts(&w, NULL);
 	assert_true(starts_at(&w, first + BACKUP_REPEAT_NS));
 	ends(&w, false);
-	assert_posts(&w, "failed: no room");
+	assert_posts(&w, "failed\\nno room");
 
 	assert_false(starts_at(&w, first + BACKUP_LATE_NS));
 	assert_posts(&w, "Backup: late");

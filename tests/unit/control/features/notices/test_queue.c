@@ -2,6 +2,7 @@
 /* The notices that wait for a webhook, their bodies, and when a post is repeated. */
 #include "base/core/mem.h"
 #include "control/effects/post.h"
+#include "control/api/common/chat.h"
 #include "control/features/notices/queue.h"
 #include "control/model/json.h"
 #include "tests/support/test.h"
@@ -70,7 +71,7 @@ static void a_long_notice_fits_discord(void **)
 	st.dropped = UINT32_MAX;
 
 	CLEAN_FREE char *content = shown(&st, "content");
-	assert_in_range(strlen(content), 1500, NOTICE_BYTES_MAX);
+	assert_in_range(strlen(content), 1500, CHAT_BYTES_MAX);
 	assert_null(strstr(content, "?"));
 }
 
