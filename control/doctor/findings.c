@@ -515,6 +515,14 @@ void doctor_find(const struct doctor_node *nodes, size_t n, uint32_t port, struc
 	struct survey sv = { nodes, n, port, out };
 	for (size_t i = 0; i < n; i++) {
 		size_t before = out->n;
+		if (nodes[i].keeps_breaking)
+			finding_add(
+				out, FINDING_ERROR, FOUND_CONTROL, nodes[i].hostname,
+				"read the reason in the log of meshd on the node, and at \"node disconnected\" in the "
+				"leader's",
+				"its session with the leader keeps breaking, so changes of its tasks may not reach it");
+		if (nodes[i].error && nodes[i].keeps_breaking)
+			continue;
 		if (nodes[i].error && nodes[i].too_old) {
 			finding_add(out, FINDING_ERROR, FOUND_NODE, nodes[i].hostname, TOO_OLD_MEND, TOO_OLD_FINDING);
 			continue;

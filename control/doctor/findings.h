@@ -66,11 +66,12 @@ struct doctor_node {
 	node_id id;
 	const char *hostname;
 	bool manager, down, shut_down;
-	bool too_old;      /* The leader refuses it for its version. */
-	const char *error; /* why there is no report; NULL: there is one */
-	bool reconnects;   /* its connection has ended or was missing, but the leader counts it as ready */
-	int64_t offset_ns; /* the node's clock minus the manager's */
-	int64_t error_ns;  /* largest error of offset_ns: half of the round trip */
+	bool too_old;        /* The leader refuses it for its version. */
+	bool keeps_breaking; /* The leader says so of its sessions. */
+	const char *error;   /* why there is no report; NULL: there is one */
+	bool reconnects;     /* its connection has ended or was missing, but the leader counts it as ready */
+	int64_t offset_ns;   /* the node's clock minus the manager's */
+	int64_t error_ns;    /* largest error of offset_ns: half of the round trip */
 	struct doctor_report report;
 	struct str_list shadowed; /* published ports that another program has: "8080/tcp of service web, by nginx" */
 	struct str_list silent; /* ports of its tasks without a listener: "service logs: nothing listens on 1514/tcp" */

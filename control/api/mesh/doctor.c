@@ -115,6 +115,15 @@ static void read_pairs(struct visit *v, const struct store *s)
 	}
 }
 
+/* "why" reads this in the store itself. */
+static void read_breaks(struct visit *v, const struct store *s)
+{
+	VEC_EACH(&v->nodes, struct doctor_node, d) {
+		const struct md_node *n = store_get(s, STORE_NODE, d->id.s);
+		d->keeps_breaking = n && n->status.cause == CAUSE_SESSION_BREAKS;
+	}
+}
+
 static void answer(struct visit *v)
 {
 	CLEAN_FINDINGS struct findings all = { 0 };
@@ -123,6 +132,8 @@ static void answer(struct visit *v)
 	confirm_reconnects(v);
 	if (store)
 		read_pairs(v, store); /* again, so that doctor_find and pairs_find see the same reports */
+	if (store && !v->done)
+		read_breaks(v, store);
 	doctor_find(v->nodes.data, v->nodes.len, v->port, &all);
 	if (v->done)
 		doctor_plan_steps(&v->plan, NULL, v->nodes.data, v->nodes.len, v->port, &all);

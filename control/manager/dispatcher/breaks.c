@@ -12,6 +12,11 @@ void breaks_session_begins(struct breaks *b, int64_t now)
 	*b = (struct breaks){ .has_begun = true, .begun_at = now, .count = has_lasted ? 0 : b->count + 1 };
 }
 
+void breaks_session_ends_in_order(struct breaks *b)
+{
+	b->has_begun = false;
+}
+
 int64_t breaks_step(struct breaks *b, int64_t now)
 {
 	if (now - b->begun_at >= LASTING_NS)

@@ -532,6 +532,13 @@ void disp_disconnect(struct disp *d, const char *node, bool closed, int64_t now)
 	d->wake = true;
 }
 
+void disp_farewell(struct disp *d, const char *node)
+{
+	struct session *s = session_of(d, node);
+	if (s)
+		breaks_session_ends_in_order(&s->breaks);
+}
+
 void disp_refuse(struct disp *d, const char *node, int64_t now)
 {
 	struct session *s = session_of(d, node);

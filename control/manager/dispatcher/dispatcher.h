@@ -51,6 +51,8 @@ void disp_connect(struct disp *d, const char *node, const char *addr, const stru
                   int64_t now_ns);
 /* closed: the other end closed or reset the connection; false: it timed out. */
 void disp_disconnect(struct disp *d, const char *node, bool closed, int64_t now_ns);
+/* The node ends its session on purpose, as when its daemon is stopped. */
+void disp_farewell(struct disp *d, const char *node);
 /* The node has called, and was refused because its version is too old. */
 void disp_refuse(struct disp *d, const char *node, int64_t now_ns);
 /* The node leaves the swarm: it is DOWN at once. */

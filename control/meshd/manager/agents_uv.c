@@ -267,6 +267,8 @@ static int on_session_message(struct agent_session *s, const uint8_t *p, size_t 
 			disp_status(mgr->disp, s->node.s, &msg.status);
 			disp_probed(mgr->disp, s->node.s, &msg.status, now);
 			jobs_status(mgr->jobs, &msg.status);
+			if (msg.status.farewell)
+				disp_farewell(mgr->disp, s->node.s);
 			if (msg.status.called.n) {
 				FEATURE_CALL(on_called, mgr->orch, &msg.status.called, clock_wall_ns());
 				manager_kick(mgr);

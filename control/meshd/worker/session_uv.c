@@ -677,6 +677,8 @@ void session_close(struct session *s, bool say_leave, void (*cb)(void *arg), voi
 		return;
 	if (say_leave && s->welcomed)
 		send_message(s, WIRE_LEAVE, NULL);
+	else if (s->welcomed)
+		send_message(s, WIRE_STATUS, &(struct wire_status){ .farewell = true });
 	net_close(s->conn, NULL);
 }
 

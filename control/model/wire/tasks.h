@@ -16,6 +16,7 @@ struct wire_status {
 	struct str_list pushed; /* names of stacks whose webhooks this node has accepted */
 	struct str_list reached,
 		unreached; /* ids of nodes that the leader misses: those that answer probes, and those that do not */
+	bool farewell;     /* The node ends this session on purpose. */
 };
 
 /* A task with its secrets and configs. */

@@ -24,7 +24,8 @@ SCHEMA(SF_LIST(1, "tasks", tasks, wire_task_status, 0),
        SF(2, STRS, "called", called, 0),
        SF(10, STRS, "reached", reached, 0),
        SF(11, STRS, "unreached", unreached, 0),
-       SF(12, STRS, "pushed", pushed, 0));
+       SF(12, STRS, "pushed", pushed, 0),
+       SF(20, BOOL, "farewell", farewell, 0));
 #undef T
 #define T wire_ack
 SCHEMA(SF(1, U64, "version", version, 0));

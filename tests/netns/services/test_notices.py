@@ -141,6 +141,7 @@ def test_a_leader_whose_log_hangs_tells_of_it(fresh_lab: Make, tmp_path: Path) -
             l.meshctl(1, "kill", task["Status"]["ContainerStatus"]["ContainerID"])
             assert "cannot commit" in hook.wait("error", "node n1")["Plain"]
             assert "cannot commit" in l.meshctl(1, "why", rc=1).stdout
+            assert "cannot commit" in l.meshctl(1, "doctor", rc=1).stdout
 
             l.run(["fsfreeze", "--unfreeze", raft])
             wait_for(lambda: [t for t in l.running("web") if t["ID"] != task["ID"]], 40, "a new task")
@@ -149,6 +150,23 @@ def test_a_leader_whose_log_hangs_tells_of_it(fresh_lab: Make, tmp_path: Path) -
         l.run(["fsfreeze", "--unfreeze", raft], rc=None)
         l.verb("stop", 1)
         l.run(["umount", "-l", raft])
+
+
+@pytest.mark.long
+def test_restarts_in_order_are_no_breaks(fresh_lab: Make) -> None:
+    l = fresh_lab(nodes=2, images=False)
+
+    def restart_six_times(verb: str) -> None:
+        for _ in range(6):
+            l.verb(verb, 2)
+            l.verb("start", 2)
+            wait_for(lambda: not [n for n in l.get(1, "/_mesh/doctor?noconnect=1")["Reports"] if not n["Version"]], 30, "a session")
+
+    restart_six_times("stop")
+    assert "keeps breaking" not in l.meshctl(1, "why", "n2", rc=None).stdout + l.meshctl(1, "doctor", rc=None).stdout
+    restart_six_times("kill")
+    assert l.meshctl(1, "doctor", rc=1).stdout.count("keeps breaking") == 1
+    assert l.meshctl(1, "why", "n2", rc=1).stdout.count("keeps breaking") == 1
 
 
 @pytest.mark.long

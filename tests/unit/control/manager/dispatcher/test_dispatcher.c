@@ -467,6 +467,15 @@ static void sessions_that_keep_breaking_are_noted(void **state)
 	assert_int_not_equal(after_session(w, 2), CAUSE_SESSION_BREAKS);
 }
 
+static void sessions_that_end_in_order_are_no_breaks(void **state)
+{
+	struct world *w = *state;
+	for (int i = 0; i < 10; i++) {
+		assert_int_not_equal(after_session(w, 2), CAUSE_SESSION_BREAKS);
+		disp_farewell(w->d, id_of('n', 2));
+	}
+}
+
 /* Placeholders in aliases: one that differs between tasks names the task, any other the service. */
 static void aliases_are_filled_in(void **state)
 {
@@ -726,6 +735,7 @@ int main(void)
 		T(a_stopped_task_leaves_a_former_address),
 		T(a_task_that_fails_leaves_none),
 		T(sessions_that_keep_breaking_are_noted),
+		T(sessions_that_end_in_order_are_no_breaks),
 		T(aliases_are_filled_in),
 		T(a_rule_names_the_own_stack_and_whole_pods),
 		T(tasks_change_while_it_learns_of_them),
