@@ -3,6 +3,7 @@
 #include "cli/backup/restore.h"
 
 #include "cli/core/restoring.h"
+#include "cli/swarm/restored_access.h"
 
 static bool is_in_cluster(const json_t *info)
 {
@@ -27,6 +28,8 @@ static int restore_whole(struct restore *r, const json_t *info, struct mesh_err 
 		restore_load_images(r);
 	}
 
+	if (r->recovers && restored_access_print(r->c, err))
+		return mesh_wrap(err, err->code, "the same command goes on with the volumes later");
 	if (restore_tags(r, err) || restore_volumes(r, err))
 		return mesh_wrap(err, err->code, "the same command goes on with the volumes later");
 	return restore_finish_cluster(r, err);

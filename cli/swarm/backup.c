@@ -19,6 +19,7 @@
 #include "cli/core/api.h"
 #include "cli/core/show.h"
 #include "cli/core/units.h"
+#include "cli/swarm/restored_access.h"
 
 #define PASSPHRASE_MAX 1024
 
@@ -250,9 +251,11 @@ static int run_restore(struct cli *c, struct mesh_err *err)
 	}
 	drop(earlier);
 	drop(header);
-	if (!rc)
-		print_next(c, js(answer, "NodeID"));
-	return rc;
+	if (rc)
+		return rc;
+
+	print_next(c, js(answer, "NodeID"));
+	return restored_access_print(c, err);
 }
 
 #define PASSPHRASE_FLAG                                                                                                \

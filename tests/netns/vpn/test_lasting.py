@@ -51,7 +51,10 @@ def test_through_a_restore(network: Network, tmp_path: Path) -> None:
 
     (tmp_path / "word").write_text("a made-up passphrase")
     backup = "--passphrase-file", str(tmp_path / "word"), str(tmp_path / "backup")
+    for name, *flags in ("anna",), ("guest", "--read-only"), ("ci", "--stack", "shop"):
+        n1.meshctl("user", "add", name, *flags, "-o", str(tmp_path / name))
     n1.meshctl("swarm", "backup", *backup)
+    n1.meshctl("user", "rm", "anna")
     keeper, = (n1.folder / "run/vpn").iterdir()
     assert Path(f"/proc/{keeper.name}/status").read_text().split("Uid:")[1].split()[0] == "65517"
     n1.stop()
@@ -61,7 +64,9 @@ def test_through_a_restore(network: Network, tmp_path: Path) -> None:
 
     n1.start(driver="nft")
     n1.load_images()
-    n1.meshctl("swarm", "restore", "--advertise-addr", N1, *backup)
+    said = n1.meshctl("swarm", "restore", "--advertise-addr", N1, *backup).stdout
+    for line in "user rm anna   # user with full rights", "user rm guest   # read-only", "user rm ci   # key of stack shop", "vpn rm laptop   # peer":
+        assert f"    meshctl {line}" in said
     wait_for(lambda: n1.get("/_mesh/vpn")["Gateway"]["Admitted"], 30, "the gateway")
     laptop.down()
     laptop.up()
