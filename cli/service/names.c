@@ -12,6 +12,7 @@
 #include "base/core/buf.h"
 #include "cli/core/spec.h"
 #include "cli/core/units.h"
+#include "cli/service/digest.h"
 
 int spec_network_id(struct cli *c, json_t *n, struct mesh_err *err)
 {
@@ -142,8 +143,10 @@ bool service_resolve_image(struct cli *c, json_t *spec, const char *headers, str
 	JSON_CLEAN info = NULL;
 	struct buf path = { 0 };
 
-	if (strchr(image, '@'))
+	if (strchr(image, '@')) {
+		digest_confirm(c, image, headers);
 		return true;
+	}
 	/* Slashes are not escaped: the route accepts them. */
 	buf_puts(&path, "/distribution/");
 	for (const char *p = image; *p; p++)

@@ -3,6 +3,7 @@
 
 #include "cli/compose/compose.h"
 #include "cli/core/registry.h"
+#include "cli/service/digest.h"
 #include "cli/service/service.h"
 #include "cli/stack/images/names.h"
 #include "cli/stack/release/own_images.h"
@@ -172,6 +173,18 @@ static bool drops_builds(const struct release_request *r)
 	return r->only_admit || (r->resolve_given && streq(r->resolve_image, "always"));
 }
 
+/* A push has the limits of a key only by its header. */
+static void confirm_digest(struct steps *s, const char *image, const char *auth)
+{
+	CLEAN_BUF struct buf headers = { 0 };
+
+	if (auth)
+		buf_printf(&headers, "X-Registry-Auth: %s\r\n", auth);
+	if (s->r->forbidden)
+		buf_printf(&headers, "X-Mesh-Stack: %s\r\n", s->r->stack);
+	digest_confirm(s->c, image, buf_str(&headers));
+}
+
 static int choose_image(struct steps *s, json_t *pins, const json_t *one, json_t *spec, const json_t *old,
                         const char *auth, struct mesh_err *err)
 {
@@ -180,6 +193,8 @@ static int choose_image(struct steps *s, json_t *pins, const json_t *one, json_t
 	const char *image = js(one, "body." IMAGE);
 	bool taken = false;
 
+	if (strchr(image, '@') && s->of_meshd && !s->r->rollback_of && !streq(s->r->resolve_image, "never"))
+		confirm_digest(s, image, auth);
 	if (strchr(image, '@') || s->r->rollback_of)
 		return 0;
 	if (builder && s->r->built && s->r->dry_run) {

@@ -11,6 +11,7 @@
 #include "control/model/objects/task.h"
 
 #define IMAGE_ID_DIGITS 64
+#define CONFIRMED_MAX 5000 /* A release has at most so many steps. */
 
 static const struct store *store_of(const struct req *r)
 {
@@ -38,12 +39,38 @@ static const struct image *find_image(struct api *api, const char *id)
 	return agent ? images_find(agent_images(agent), id) : NULL;
 }
 
+static bool was_confirmed(const struct api *api, const char *image)
+{
+	const char *digest = strchr(image, '@');
+	for (size_t i = 0; digest && i < api->confirmed.n; i++)
+		if (streq(strchr(api->confirmed.v[i], '@'), digest) &&
+		    stack_same_repository(api->confirmed.v[i], image))
+			return true;
+	return false;
+}
+
+void stack_key_confirm_digest(struct api *api, const char *name, const char *digest)
+{
+	struct str_list *all = &api->confirmed;
+	CLEAN_FREE char *image = xasprintf("%.*s@%s", (int)strcspn(name, "@"), name, digest);
+	if (api->closing || was_confirmed(api, image))
+		return;
+
+	if (all->n == CONFIRMED_MAX) {
+		free(all->v[0]);
+		all->n--;
+		memmove(all->v, all->v + 1, all->n * sizeof(*all->v));
+	}
+	strs_add(all, image);
+}
+
 static enum stack_pin find_pin(void *api, const char *image)
 {
 	const char *at = strchr(image, '@');
 	const struct image *i = at && is_image_id(at + 1) ? find_image(api, at + 1) : NULL;
+	/* No image here has this id, so one that the whole name finds was pulled from that repository. */
 	if (!i)
-		return STACK_PIN_UNKNOWN;
+		return was_confirmed(api, image) || find_image(api, image) ? STACK_PIN_CONFIRMED : STACK_PIN_UNKNOWN;
 
 	for (size_t k = 0; k < i->tags.n; k++)
 		if (stack_same_repository(i->tags.v[k], image))
@@ -51,11 +78,23 @@ static enum stack_pin find_pin(void *api, const char *image)
 	return i->spare_of && stack_same_repository(i->spare_of, image) ? STACK_PIN_NAMED : STACK_PIN_FOREIGN;
 }
 
+bool stack_key_needs_confirmation(const struct req *r, const char *image)
+{
+	const struct store *s = r->stack ? store_of(r) : NULL;
+	return s && !stack_may_pin(s, r->stack, NULL, image, find_pin(r->api, image));
+}
+
+/* A key may ask the registry about a digest that is not confirmed yet. */
+static bool may_ask_about(const struct req *r, const struct store *s, const char *name)
+{
+	enum stack_pin pin = find_pin(r->api, name);
+	return stack_may_pin(s, r->stack, NULL, name, pin == STACK_PIN_UNKNOWN ? STACK_PIN_CONFIRMED : pin);
+}
+
 static bool has_image(const struct req *r, const struct store *s, const char *name)
 {
 	if (!is_image_id(name))
-		return stack_has_repository(s, r->stack, name) &&
-		       stack_may_pin(s, r->stack, NULL, name, find_pin(r->api, name));
+		return stack_has_repository(s, r->stack, name) && may_ask_about(r, s, name);
 
 	const struct image *i = find_image(r->api, name);
 	for (size_t k = 0; i && k < i->tags.n; k++)

@@ -20,3 +20,7 @@ bool stack_key_refuse_task(struct req *r, const struct md_task *t);
 bool stack_key_sees(const struct req *r, enum store_kind k, const void *obj);
 /* Returns the limit for admission, which is in `room`, or NULL for an administrator. r->store must be set. */
 const struct stack_limit *stack_key_limit(const struct req *r, struct stack_limit *room);
+/* Notes that the repository of this name has an image with this digest, so that a key may pin it. */
+void stack_key_confirm_digest(struct api *api, const char *name, const char *digest);
+/* Is the request a key's, which may pin the image only once its registry has confirmed the digest? */
+bool stack_key_needs_confirmation(const struct req *r, const char *image);

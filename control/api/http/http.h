@@ -39,7 +39,8 @@ struct api {
 	struct hijack *hijacks; /* raw connections */
 	struct events *events;
 	struct execs *execs;
-	struct why_events *why; /* NULL until a service has changed */
+	struct why_events *why;    /* NULL until a service has changed */
+	struct str_list confirmed; /* These are the latest "NAME@DIGEST" that /distribution has given, oldest first. */
 	bool closing;
 	int handles; /* our uv handles that are not closed yet */
 	void (*closed)(void *arg);

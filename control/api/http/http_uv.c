@@ -640,6 +640,7 @@ void api_close(struct api *a, void (*cb)(void *arg), void *arg)
 	a->closed = cb;
 	a->closed_arg = arg;
 	a->hooks->close(a);
+	strs_clear(&a->confirmed);
 	/*
 	 * MHD_stop_daemon would shut the socket down for every process that holds it. With MHD_quiesce_daemon, new
 	 * clients wait for the next daemon.

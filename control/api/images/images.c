@@ -4,6 +4,7 @@
 
 #include "base/os/clock.h"
 #include "base/core/mem.h"
+#include "control/api/common/stack_key.h"
 #include "control/agent/containers.h"
 #include "control/api/common/buildkit.h"
 #include "control/api/images/images.h"
@@ -508,6 +509,8 @@ static void on_elsewhere(void *arg, int code, const char *id, const struct mesh_
 	CLEAN_FREE struct unknown *u = arg;
 	struct image_remote remote = { .media_type = "application/vnd.docker.distribution.manifest.v2+json" };
 	snprintf(remote.digest, sizeof(remote.digest), "%s", id ? id : "");
+	if (!code && req_live(u->r))
+		stack_key_confirm_digest(u->r->api, u->r->arg[0], remote.digest);
 	on_remote(u->r, code ? u->code : 0, &remote, &u->err);
 }
 
@@ -515,6 +518,8 @@ static void on_elsewhere(void *arg, int code, const char *id, const struct mesh_
 static void on_asked(void *arg, int code, const struct image_remote *i, const struct mesh_err *err)
 {
 	struct req *r = arg;
+	if (!code && req_live(r))
+		stack_key_confirm_digest(r->api, r->arg[0], i->digest);
 	if (!code || !req_live(r) || !r->api->ops->find_image || strchr(r->arg[0], '@')) {
 		on_remote(r, code, i, err);
 		return;
@@ -556,6 +561,11 @@ void api_distribution_inspect(struct req *r)
 	}
 	if (!need_images(r))
 		return;
+	if (req_flag(r, "for-key") && !stack_key_needs_confirmation(r, r->arg[0])) {
+		req_reply_no_content(r);
+		return;
+	}
+
 	const struct image *here = images_find(api_images(r->api), r->arg[0]);
 	/*
 	 * An image that was loaded from a file is not in a registry. Its id pins it on every node

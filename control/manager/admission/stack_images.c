@@ -90,7 +90,7 @@ bool stack_may_pin(const struct store *s, const char *stack, const char *service
 	const char *at = strchr(image, '@');
 	if (!at || pin == STACK_PIN_NAMED || stack_has_digest(s, stack, at + 1))
 		return true;
-	if (pin == STACK_PIN_FOREIGN || is_build(stack, service, image))
+	if (pin != STACK_PIN_CONFIRMED || is_build(stack, service, image))
 		return false;
 	return !find(s, &(struct search){ stack, at + 1, .builds_of_others = true });
 }

@@ -7,11 +7,12 @@
 
 #include "control/manager/store/store.h"
 
-/* The manager's own images say this of a name with a digest. */
+/* The manager knows this of a name with a digest. */
 enum stack_pin {
-	STACK_PIN_UNKNOWN, /* None has this id. It may be a registry's digest. */
-	STACK_PIN_NAMED,   /* The image with this id has a name in that repository. */
-	STACK_PIN_FOREIGN, /* It has no such name. */
+	STACK_PIN_UNKNOWN,   /* It may be the id of any image of another node. */
+	STACK_PIN_CONFIRMED, /* The registry of that repository, or another manager, has given it for a name there. */
+	STACK_PIN_NAMED,     /* The manager's image with this id has a name in that repository. */
+	STACK_PIN_FOREIGN,   /* That image has no such name. */
 };
 
 /* Has a service of the stack, an earlier spec of one, or a kept release this digest or id? */

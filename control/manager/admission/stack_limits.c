@@ -241,9 +241,14 @@ static void check_image(struct check *c)
 		return;
 
 	enum stack_pin pin = c->limit->find_pin ? c->limit->find_pin(c->limit->arg, image) : STACK_PIN_UNKNOWN;
-	if (!stack_has_repository(c->before, c->stack, image) ||
-	    !stack_may_pin(c->before, c->stack, c->spec->name, image, pin))
-		refuse(c, FIELDS_CONTAINER ".Image", image);
+	bool has_repository = stack_has_repository(c->before, c->stack, image);
+	if (has_repository && stack_may_pin(c->before, c->stack, c->spec->name, image, pin))
+		return;
+
+	bool is_unchecked = has_repository && pin == STACK_PIN_UNKNOWN;
+	CLEAN_FREE char *value =
+		xasprintf("%s%s", is_unchecked ? "no registry has confirmed the digest of " : "", image);
+	refuse(c, FIELDS_CONTAINER ".Image", value);
 }
 
 /* ---- services ---- */

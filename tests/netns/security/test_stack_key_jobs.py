@@ -89,6 +89,27 @@ def test_a_key_logs_in_only_to_the_registries_of_its_stack(site: Lab, tmp_path: 
     assert list(json.loads((tmp_path / "config.json").read_text())["auths"]) == [own]
 
 
+def test_a_key_pins_only_a_digest_that_its_registry_confirms(site: Lab) -> None:
+    server = site.spawn(1, sys.executable, os.path.join(SUPPORT, "registry.py"), stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+    own = f"127.0.0.1:{server.stdout.readline().strip()}/public/image"
+    key = stack_with_key(site, "pinned", web={**IDLE, "image": f"{own}:1"})
+
+    def deploy(digest: str, *flags: str, rc: int = 0) -> str:
+        file = json.dumps({"services": {"web": {**IDLE, "image": f"{own}@{digest}"}}})
+        return str(site.client(MESHCTL, "stack", "deploy", *flags, "-c", "-", "pinned", stdin=file, env=key, rc=rc).stderr)
+
+    # This could be the id of an image that only a worker has.
+    unknown = "sha256:" + "7" * 64
+    assert "no registry has confirmed" in deploy(unknown, rc=1)
+    assert "no registry has confirmed" in site.client("docker", "service", "update", "-d", "--image", f"{own}@{unknown}", "pinned_web", env=key, rc=1).stderr
+
+    # The manager learns the digest for another repository.
+    digest = site.get(1, f"/distribution/{own.replace('127.0.0.1', 'localhost')}:1/json")["Descriptor"]["digest"]
+    assert "no registry has confirmed" in deploy(digest, "--resolve-image", "never", rc=1)
+    deploy(digest)
+    assert site.get(1, "/services/pinned_web")["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"] == f"{own}@{digest}"
+
+
 def test_a_refused_copy_names_the_field(site: Lab, tmp_path: Path) -> None:
     key = stack_with_key(site, "watch", agent={**shell("exec sleep 1000"), "volumes": [f"{tmp_path}:/host:ro"]})
     for places in ["watch_agent:/host", str(tmp_path / "out")], [str(tmp_path), "watch_agent:/tmp"]:

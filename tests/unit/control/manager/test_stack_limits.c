@@ -513,7 +513,10 @@ static void the_id_of_another_stacks_build_is_refused(void **)
 	expect_refusal(update(KEY, "shop_web", PINNED("shop:2", "1"), ""), "Image", "an earlier build");
 	expect_refusal(update(KEY, "shop_web", PINNED("shop:2", "2"), ""), "Image", "a build without a name");
 	expect_refusal(update(KEY, "shop_web", PINNED("localhost/shop/web:1", "4"), ""), "Image", "an unknown build");
-	assert_int_equal(update(KEY, "shop_web", PINNED("shop:2", "3"), ""), 200); /* a copy in its own repository */
+	expect_refusal(update(KEY, "shop_web", PINNED("shop:2", "6"), ""), "no registry has confirmed",
+	               "an id that no spec has");
+	expect_refusal(update(KEY, "shop_web", PINNED("shop:2", "3"), ""), "no registry has confirmed",
+	               "another's digest");
 
 	assert_int_equal(update("", "shop_web", PINNED("localhost/shop/web:1", "4"), ""), 200);
 	assert_int_equal(update("", "shop_web", PINNED("localhost/shop/web:1", "5"), ""), 200);
