@@ -5,7 +5,6 @@
 
 #include "cli/commands.h"
 #include "cli/core/api.h"
-#include "cli/service/delivery.h"
 #include "cli/service/findings.h"
 #include "cli/service/progress.h"
 #include "cli/service/service.h"
@@ -269,6 +268,10 @@ static int run_create(struct cli *c, struct mesh_err *err)
 		rc = pin_image(c, spec, headers, "", &pinned, err);
 	if (rc < 0)
 		return rc;
+	struct progress_mark mark = { 0 };
+	rc = flag_bool(c, "detach") ? 0 : progress_prepare(c, NULL, &mark, err);
+	if (rc)
+		return rc;
 	CLEAN_FREE char *text = json_line(spec);
 	struct http_request req = {
 		.method = "POST", .path = "/services/create", .body = text, .body_len = strlen(text), .headers = headers
@@ -282,7 +285,7 @@ static int run_create(struct cli *c, struct mesh_err *err)
 	fflush(stdout);
 	if (flag_bool(c, "detach"))
 		return 0;
-	return progress_service(c, id, NULL, flag_bool(c, "quiet"), err);
+	return progress_service(c, id, &mark, flag_bool(c, "quiet"), err);
 }
 
 /* With --rollback only -d and -q are allowed, because the old spec replaces all changes. */
@@ -323,9 +326,6 @@ static int run_update(struct cli *c, struct mesh_err *err)
 		              : service_rollback(c, c->args[0], "registryAuthFrom=spec&", flag_bool(c, "detach"),
 		                                 flag_bool(c, "quiet"), err);
 	}
-	JSON_CLEAN running = json_object();
-	if (!flag_bool(c, "detach"))
-		delivery_note_running(c, c->args[0], running);
 	rc = api_get(c, &service, err, "/services/%s?insertDefaults=false", arg);
 	if (rc < 0)
 		return service_suggest(c, c->args[0], rc, err);
@@ -345,6 +345,10 @@ static int run_update(struct cli *c, struct mesh_err *err)
 		return rc;
 	pinned = pinned || keep_digest(spec, had);
 	findings_warn_of_files(c, "service", js(service, "ID"));
+	struct progress_mark mark = { 0 };
+	rc = flag_bool(c, "detach") ? 0 : progress_prepare(c, js(service, "ID"), &mark, err);
+	if (rc)
+		return rc;
 	CLEAN_FREE char *text = json_line(spec);
 	path = xasprintf("/services/%s/update?%sversion=%lld", js(service, "ID"),
 	                 headers ? "" : "registryAuthFrom=spec&", (long long)ji(service, "Version.Index"));
@@ -359,7 +363,7 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	fflush(stdout);
 	if (flag_bool(c, "detach"))
 		return 0;
-	return progress_update(c, c->args[0], service, running, flag_bool(c, "quiet"), err);
+	return progress_service(c, c->args[0], &mark, flag_bool(c, "quiet"), err);
 }
 
 #define LABEL_HELP                                                                                                     \

@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "cli/service/delivery.h"
 #include "cli/service/history.h"
 
 #include <stdio.h>
@@ -137,21 +136,20 @@ int service_rollback_to(struct cli *c, const char *name, int64_t number, struct 
 {
 	CLEAN_FREE char *arg = url_dup(name);
 	JSON_CLEAN answer = NULL;
-	JSON_CLEAN running = json_object();
-
-	if (!flag_bool(c, "detach"))
-		delivery_note_running(c, name, running);
+	struct progress_mark mark = { .is_rollback = true };
+	int rc = flag_bool(c, "detach") ? 0 : progress_prepare(c, name, &mark, err);
+	if (rc)
+		return rc;
 
 	CLEAN_FREE char *version = flag_given(c, "if-version")
 	                                   ? xasprintf("&version=%lld", (long long)flag_int(c, "if-version"))
 	                                   : xstrdup("");
-	int rc = api_post(c, NULL, &answer, err, "/_mesh/services/%s/rollback?to=%lld%s", arg, (long long)number,
-	                  version);
+	rc = api_post(c, NULL, &answer, err, "/_mesh/services/%s/rollback?to=%lld%s", arg, (long long)number, version);
 	if (rc)
 		return rc;
 	EACH(warning, jo(answer, "Warnings"))
 		fprintf(stderr, "%s\n", js(warning, ""));
 	printf("%s\n", name);
 	fflush(stdout);
-	return flag_bool(c, "detach") ? 0 : progress_service(c, name, running, flag_bool(c, "quiet"), err);
+	return flag_bool(c, "detach") ? 0 : progress_service(c, name, &mark, flag_bool(c, "quiet"), err);
 }

@@ -1,27 +1,34 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: waits until a service has converged, and says what it waits for. tally.h shows its tasks. */
+/* Role: shows the state that the leader gives a change of a service, until the change is over. tally.h shows its tasks. */
 #pragma once
 
 #include <jansson.h>
 
+#include "base/os/clock.h"
 #include "cli/core/command.h"
 
+/* This tells the leader which change a command waits for. */
+struct progress_mark {
+	char since[CLOCK_TEXT_MAX]; /* The leader had this time before the change. It is empty for a new service. */
+	bool is_rollback;
+};
+
 /*
- * Returns 0 when the service has converged; an error when its update was paused, or when waiting cannot help. Meanwhile it
- * prints what "meshctl why" finds. After Ctrl-C the update goes on in the background.
- * running is from delivery_note_running, or NULL. If no other task runs, the monitor time is not waited out.
+ * A command that will wait calls this before its change. name is NULL for a new service. A mark keeps its first time.
+ * Fails if the daemon cannot say when a change is done.
  */
-[[nodiscard]] int progress_service(struct cli *c, const char *name, const json_t *running, bool quiet,
+[[nodiscard]] int progress_prepare(struct cli *c, const char *name, struct progress_mark *mark, struct mesh_err *err);
+/*
+ * Returns 0 when the change has completed; an error when it has ended otherwise, or when waiting cannot help. Meanwhile it
+ * prints what "meshctl why" finds. After Ctrl-C the change goes on in the background.
+ */
+[[nodiscard]] int progress_service(struct cli *c, const char *name, const struct progress_mark *mark, bool quiet,
                                    struct mesh_err *err);
-/* The same after a new spec was sent: an update that is rolled back is an error, too. before: the service as it was. */
-[[nodiscard]] int progress_update(struct cli *c, const char *name, const json_t *before, const json_t *running,
-                                  bool quiet, struct mesh_err *err);
 
 struct stack_watch {
 	const char *stack;
 	int64_t release;            /* its number; 0: the managers keep none */
 	const struct str_list *ids; /* of the services to wait for */
-	const json_t *before;       /* all services of the stack, as they were */
 };
 /* The same for services of a stack, one after the other. It also fails when the leader gives one of them up. */
 [[nodiscard]] int progress_stack(struct cli *c, const struct stack_watch *s, bool quiet, struct mesh_err *err);

@@ -7,7 +7,6 @@
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/compose/compose.h"
-#include "cli/service/delivery.h"
 #include "cli/service/history.h"
 #include "cli/service/findings.h"
 #include "cli/service/progress.h"
@@ -205,7 +204,7 @@ static int update_service(struct cli *c, json_t *s, const char *query, struct me
 	return 0;
 }
 
-static int scale_one(struct cli *c, const char *name, long long n, struct mesh_err *err)
+static int scale_one(struct cli *c, const char *name, long long n, struct progress_mark *mark, struct mesh_err *err)
 {
 	JSON_CLEAN s = NULL;
 	int rc = get_service(c, name, &s, err);
@@ -219,6 +218,9 @@ static int scale_one(struct cli *c, const char *name, long long n, struct mesh_e
 		jset(spec, "Mode.ReplicatedJob.TotalCompletions", json_integer(n));
 	else
 		return mesh_fail(err, MESH_E_INVALID, "scale can only be used with replicated or replicated-job mode");
+	rc = flag_bool(c, "detach") ? 0 : progress_prepare(c, js(s, "ID"), mark, err);
+	if (rc)
+		return rc;
 	rc = update_service(c, s, "", err);
 	if (rc < 0)
 		return rc;
@@ -230,7 +232,7 @@ static int scale_one(struct cli *c, const char *name, long long n, struct mesh_e
 static int run_scale(struct cli *c, struct mesh_err *err)
 {
 	struct str_list done = { 0 };
-	JSON_CLEAN running = json_object();
+	struct progress_mark mark = { 0 };
 	int rc = 0, status = 0;
 
 	for (int i = 0; i < c->nargs; i++) {
@@ -248,9 +250,7 @@ static int run_scale(struct cli *c, struct mesh_err *err)
 		const char *eq = strchr(c->args[i], '=');
 		CLEAN_FREE char *name = xstrndup(c->args[i], (size_t)(eq - c->args[i]));
 		struct mesh_err why = { 0 };
-		if (!flag_bool(c, "detach"))
-			delivery_note_running(c, name, running);
-		if (scale_one(c, name, atoll(eq + 1), &why) < 0) {
+		if (scale_one(c, name, atoll(eq + 1), &mark, &why) < 0) {
 			fprintf(stderr, "%s: %s\n", name, why.msg);
 			status = 1;
 		} else {
@@ -258,7 +258,7 @@ static int run_scale(struct cli *c, struct mesh_err *err)
 		}
 	}
 	for (size_t i = 0; !rc && i < done.n && !flag_bool(c, "detach"); i++)
-		rc = progress_service(c, done.v[i], running, false, err);
+		rc = progress_service(c, done.v[i], &mark, false, err);
 	strs_clear(&done);
 	return rc ? rc : status;
 }
@@ -277,13 +277,17 @@ static int restart_one(struct cli *c, const char *name, struct mesh_err *err)
 	if (rc < 0)
 		return rc;
 	findings_warn_of_files(c, "service", js(s, "ID"));
+	struct progress_mark mark = { 0 };
+	rc = flag_bool(c, "detach") ? 0 : progress_prepare(c, js(s, "ID"), &mark, err);
+	if (rc)
+		return rc;
 	jset(s, "Spec.TaskTemplate.ForceUpdate", json_integer(ji(s, "Spec.TaskTemplate.ForceUpdate") + 1));
 	rc = update_service(c, s, "registryAuthFrom=spec&", err);
 	if (rc < 0)
 		return rc;
 	printf("%s\n", name);
 	fflush(stdout);
-	return flag_bool(c, "detach") ? 0 : progress_update(c, name, s, NULL, flag_bool(c, "quiet"), err);
+	return flag_bool(c, "detach") ? 0 : progress_service(c, name, &mark, flag_bool(c, "quiet"), err);
 }
 
 static int run_restart(struct cli *c, struct mesh_err *err)
@@ -317,20 +321,21 @@ int service_rollback(struct cli *c, const char *name, const char *query, bool de
 {
 	JSON_CLEAN s = NULL;
 	CLEAN_FREE char *back = xasprintf("%srollback=previous&", query);
-	JSON_CLEAN running = json_object();
+	struct progress_mark mark = { .is_rollback = true };
 
-	if (!detach)
-		delivery_note_running(c, name, running);
 	int rc = get_unchanged(c, name, &s, err);
 	if (rc)
 		return rc;
 	findings_warn_of_files(c, "service", js(s, "ID"));
+	rc = detach ? 0 : progress_prepare(c, js(s, "ID"), &mark, err);
+	if (rc)
+		return rc;
 	rc = update_service(c, s, back, err);
 	if (rc < 0)
 		return rc;
 	printf("%s\n", name);
 	fflush(stdout);
-	return detach ? 0 : progress_service(c, name, running, quiet, err);
+	return detach ? 0 : progress_service(c, name, &mark, quiet, err);
 }
 
 static int run_rollback(struct cli *c, struct mesh_err *err)

@@ -94,6 +94,14 @@ def test_a_wait_gives_up_with_the_last_error(daemon: Fake, command: str) -> None
     assert result.returncode == 1 and NO_LEADER in result.stderr, result.stderr
 
 
+@pytest.mark.parametrize("command", ["create --no-resolve-image bb:1", "update --force idle", "scale idle=1", "rollback idle", "rollback --to 1 idle", "restart idle"])
+def test_nothing_is_changed_that_cannot_be_waited_for(daemon: Fake, command: str) -> None:
+    daemon.answer = lambda method, path, query: (404, {"message": "page not found"}) if "/_mesh/" in path else answer(method, path, query)
+    result, requests = daemon.run([MESHCTL, "service", *command.split()])
+    assert result.returncode == 1 and "add --detach" in result.stderr, result.stderr
+    assert {request.method for request in requests} == {"GET"}
+
+
 def test_a_wait_ends_when_its_object_is_gone(daemon: Fake) -> None:
     assert run_with_outage(daemon, "backup run", 1, 404).returncode == 1
 

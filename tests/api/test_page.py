@@ -480,6 +480,15 @@ def test_a_new_service_gets_a_volume_and_a_restart_names_files_outside_it(bare: 
     lab.meshctl(1, "service", "rm", "db")
 
 
+def test_a_service_shows_the_state_of_its_change(s: Scene) -> None:
+    s.lab.create("--name", "watched", "--update-monitor", "1h", IMAGE)
+    s.page.go("#/services/watched")
+    s.page.sees("watching for 1h", ".change-state")
+    s.lab.meshctl(1, "service", "scale", "watched=0")
+    s.page.until(lambda: not s.page.each(".change-state"), "the change to complete")
+    s.lab.meshctl(1, "service", "rm", "watched")
+
+
 def test_a_terminal_belongs_to_the_task_that_is_named(s: Scene) -> None:
     page = s.page
     first, second = s.lab.wait_running("shop_back", 2)

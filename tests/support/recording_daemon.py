@@ -214,6 +214,8 @@ def answer(method: str, path: str, query: Query) -> tuple[int, Any]:
         return 200, archive() if method == "GET" else b""
     if path in ("/services/newid", "/services/idle", "/services/" + IDLE["ID"]):
         return 200, IDLE
+    if parts[:2] == ["_mesh", "services"] and parts[3:] == ["change"]:
+        return 200, {"Name": "idle", "State": "completed", "Now": T, "Wanted": 0, "Running": 0, "Tasks": []}
     if path == "/tasks" and IDLE["ID"] in str(query):
         return 200, []
     if parts[0] == "exec":

@@ -58,8 +58,12 @@ class User:
 
     def read(self, *args: str, at: Computer | None = None, directory: str = "/srv", typed: Typed | None = None) -> Typed:
         typed = typed or Typed(self.site.now(), shlex.join(["meshctl", *args]))
-        argv = self.site.desk.inside("timeout", f"{COMMAND_S * PATIENCE * SLOW:g}", str(self.site.desk.build / "meshctl"), *args, directory=directory)
-        p = subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True, text=True, env=(at or self.manager()).client_env())
+        manager = at or self.manager()
+        # meshctl refuses to wait for a service at an older manager, so the user takes that manager's own.
+        waits = args[:1] == ("service",) and args[1] in ("create", "update", "scale", "rollback", "restart")
+        build = manager.build if waits else self.site.desk.build
+        argv = self.site.desk.inside("timeout", f"{COMMAND_S * PATIENCE * SLOW:g}", str(build / "meshctl"), *args, directory=directory)
+        p = subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True, text=True, env=manager.client_env())
         typed.status = None if p.returncode == 124 else p.returncode
         typed.output = p.stdout if "--format" in args and p.stdout else p.stdout + p.stderr
         return typed

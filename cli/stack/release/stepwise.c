@@ -247,10 +247,14 @@ int stepwise_deploy(struct steps *d, struct mesh_err *err)
 	const json_t *step;
 	size_t i;
 
+	int rc = d->r->detach ? 0 : progress_prepare(d->c, NULL, &(struct progress_mark){ 0 }, err);
+	if (rc)
+		return rc;
+
 	for (enum round round = 0; round < ROUNDS; round++)
 		json_array_foreach(d->list, i, step)
 			if (!d->errors.n && round_of(d, step) == round)
 				take(d, step, round, &touched);
-	const struct stack_watch w = { d->r->stack, 0, &touched, d->services };
+	const struct stack_watch w = { d->r->stack, 0, &touched };
 	return d->errors.n || d->r->detach ? 0 : progress_stack(d->c, &w, d->r->quiet, err);
 }

@@ -99,7 +99,7 @@ int release_wait(struct steps *s, json_t *admitted, struct mesh_err *err)
 {
 	struct waiter w = { .s = s, .reporter.c = s->c, .since = clock_mono_ms() };
 	CLEAN_STRS struct str_list ids = { 0 };
-	const struct stack_watch watch = { s->r->stack, ji(admitted, "Number"), &ids, s->services };
+	const struct stack_watch watch = { s->r->stack, ji(admitted, "Number"), &ids };
 	JSON_CLEAN release = json_incref(admitted);
 	struct poller poller = { .interval_ns = POLL_NS };
 	const json_t *state;

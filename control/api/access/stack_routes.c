@@ -35,6 +35,7 @@ static const struct {
 	{ "GET", "/services/{}/logs", STACK_READS },
 	{ "GET", "/_mesh/services/{}", STACK_READS },
 	{ "GET", "/_mesh/services/{}/history", STACK_READS },
+	{ "GET", "/_mesh/services/{}/change", STACK_READS },
 	{ "POST", "/services/{}/update", STACK_CHANGES },
 	{ "DELETE", "/services/{}", STACK_CHANGES },
 	{ "POST", "/_mesh/services/{}/rollback", STACK_CHANGES },

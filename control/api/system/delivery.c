@@ -11,6 +11,15 @@ static const struct md_node *node_of_member(const struct store *s, uint64_t raft
 	return NULL;
 }
 
+const struct md_node *api_other_leader(struct req *r)
+{
+	struct api_local_state local;
+	api_local(r->api, &local);
+
+	const struct md_node *leader = local.leader ? node_of_member(r->store, local.leader) : NULL;
+	return leader && !streq(leader->meta.id, local.node_id) ? leader : NULL;
+}
+
 void api_mesh_delivery(struct req *r)
 {
 	const struct api *a = r->api;
@@ -19,10 +28,8 @@ void api_mesh_delivery(struct req *r)
 		return;
 	}
 
-	struct api_local_state local;
-	api_local(r->api, &local);
-	const struct md_node *leader = local.leader ? node_of_member(r->store, local.leader) : NULL;
-	if (leader && !streq(leader->meta.id, local.node_id)) {
+	const struct md_node *leader = api_other_leader(r);
+	if (leader) {
 		forward_to(r, leader->meta.id, r->path);
 		return;
 	}

@@ -6,4 +6,6 @@
 
 api_handler api_ping, api_version, api_info, api_df, api_metrics, api_build_prune, api_plugin_list;
 api_handler api_mesh_delivery;
+/* Returns the leader's node, or NULL if this node leads or knows no leader. */
+const struct md_node *api_other_leader(struct req *r);
 api_handler api_no_search, api_no_link, api_no_plugin;

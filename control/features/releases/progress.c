@@ -19,8 +19,6 @@
 #define STARTING_TIMEOUT_NS (3600 * NS_PER_SEC)
 /* A step waits this long for a dependency with the condition service_started. */
 #define STARTED_TIMEOUT_NS (30 * NS_PER_SEC)
-/* A failed task that may start again has a successor within milliseconds, so none comes after this time. */
-#define GIVEN_UP_NS (3 * NS_PER_SEC)
 
 struct judge {
 	const struct store *s;
@@ -148,16 +146,6 @@ static bool is_rolled_back(const struct md_release_step *step, const struct md_s
 	return svc->spec_version.index != step->spec_version;
 }
 
-/* Returns true if a task has failed, and no other one is going to start. */
-static bool has_given_up(const struct rollout *o, int64_t now)
-{
-	if (rollout_converged(o) || o->unfinished || !o->failure)
-		return false;
-
-	bool clock_set_back = o->changed_at > now;
-	return clock_set_back || now - o->changed_at > GIVEN_UP_NS;
-}
-
 /* A step that has started no task has nothing to watch. */
 static bool is_complete(const struct judge *j, const struct md_release_step *step, const struct md_service *svc,
                         const struct rollout *o)
@@ -186,7 +174,7 @@ static void judge_running(const struct judge *j, struct md_release_step *step, c
 		set_step(step, MD_STEP_FAILED, "a task failed, and another update took over%s%s", colon, why);
 	else if (is_complete(j, step, svc, &o))
 		set_step(step, MD_STEP_COMPLETED, "%s", "");
-	else if (has_given_up(&o, j->now))
+	else if (rollout_has_given_up(&o, j->now))
 		set_step(step, MD_STEP_FAILED, "%s has failed, and its tasks do not start again%s%s",
 		         o.job ? "the job" : "it", colon, why);
 	else if (o.cancelled && !o.failure)

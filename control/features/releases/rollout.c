@@ -17,6 +17,8 @@
 
 #define DEFAULT_MONITOR_NS (5 * NS_PER_SEC)
 #define RECENT_FAILURE_NS (60 * NS_PER_SEC)
+/* A failed task that may start again has a successor within milliseconds, so none comes after this time. */
+#define GIVEN_UP_NS (3 * NS_PER_SEC)
 
 static bool is_current(const struct rollout *o, const struct md_service *svc, const struct md_task *t)
 {
@@ -51,6 +53,7 @@ static void count_running(struct rollout *o, const struct store *s, const struct
 	CLEAN_FREE char *unreached = task_unreached(s, svc, t);
 	if (unreached) {
 		snprintf(o->unreached, sizeof(o->unreached), "%s", unreached);
+		o->unreached_tasks++;
 		o->unfinished++;
 	} else {
 		o->running++;
@@ -174,6 +177,15 @@ uint64_t rollout_done(const struct rollout *o)
 bool rollout_converged(const struct rollout *o)
 {
 	return rollout_done(o) == o->wanted && !*o->awaited;
+}
+
+bool rollout_has_given_up(const struct rollout *o, int64_t now)
+{
+	if (rollout_converged(o) || o->unfinished || !o->failure)
+		return false;
+
+	bool clock_set_back = o->changed_at > now;
+	return clock_set_back || now - o->changed_at > GIVEN_UP_NS;
 }
 
 const char *rollout_obstacle(const struct rollout *o)

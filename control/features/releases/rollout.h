@@ -15,6 +15,7 @@ struct rollout {
 	uint64_t running, starting, complete;
 	uint64_t begun;                 /* This many tasks of any spec run their program, or are starting it. */
 	uint64_t unfinished;            /* This many tasks of any spec are yet to come up, complete or be replaced. */
+	uint64_t unreached_tasks;       /* This many of those run, but clients do not reach them. */
 	uint64_t stopping;              /* This many tasks are to stop, and still run their program. */
 	int64_t settled_at;             /* A live task was last created, or changed its state, at this time. */
 	int64_t changed_at;             /* The spec or a task last changed at this time. */
@@ -32,6 +33,8 @@ uint64_t rollout_done(const struct rollout *o);
 bool rollout_converged(const struct rollout *o);
 /* Returns true if the tasks have been up for the service's monitor time, or its update has completed. */
 bool rollout_is_stable(const struct rollout *o, const struct md_service *svc, int64_t now);
+/* Returns true if a task has failed, and no other one is going to start. */
+bool rollout_has_given_up(const struct rollout *o, int64_t now);
 /* Returns what holds the tasks up, or "" if nothing is known. */
 const char *rollout_obstacle(const struct rollout *o);
 int64_t rollout_monitor(const struct md_service *svc);

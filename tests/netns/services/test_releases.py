@@ -273,13 +273,14 @@ def test_a_release_outlives_its_client_and_its_leader(fresh_lab: Any, tmp_path: 
 class DockerRoutes(socketserver.BaseRequestHandler):
     """Relays a connection to the daemon, which does not recognize its own routes in it."""
     daemon = ""
+    hidden = b"/_mesh/"
 
     def handle(self) -> None:
         with socket.socket(socket.AF_UNIX) as there:
             there.connect(self.daemon)
             other = {self.request: there, there: self.request}
             while data := (ready := select.select(list(other), [], [])[0][0]).recv(65536):
-                other[ready].sendall(data.replace(b"/_mesh/", b"/_none/"))
+                other[ready].sendall(data.replace(self.hidden, self.hidden.replace(b"_mesh", b"_none")))
 
 
 @pytest.fixture
@@ -298,7 +299,19 @@ def test_the_routes_of_docker_get_the_steps_one_by_one(lab: Lab, proxy: str) -> 
         said = lab.meshctl(1, "-H", proxy, "stack", "deploy", "-c", "-", "--prune", "s", stdin=file)
         assert "only Docker's routes answer" in said.stderr and names(lab) == [f"s_{last}", "s_db"] and lab.running("s_db")
     assert said.stdout.count("is up to date") == 2 and names(lab, "secrets") == ["s_key.2", "s_key.3"]
+    assert "add --detach" in lab.meshctl(1, "-H", proxy, "stack", "deploy", "-c", "-", "--detach=false", "s", stdin=text({"new": {}}), rc=1).stderr
+    assert "s_new" not in names(lab)
     assert "keeps no releases" in lab.meshctl(1, "-H", proxy, "stack", "history", "s", rc=1).stderr
+
+
+def test_a_deploy_waits_for_the_steps_of_an_older_manager(lab: Lab, proxy: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Like a manager of 0.5.0, the proxy has the routes of releases, but not the state of a change."""
+    monkeypatch.setattr(DockerRoutes, "hidden", b"/_mesh/services/")
+    command = "-H", proxy, "stack", "deploy", "-c", "-", "--detach=false", "s"
+    watched = {"update_config": {"monitor": "1s"}}
+    assert "Service s_web converged" in lab.meshctl(1, *command, stdin=text({"web": {"deploy": watched}})).stdout
+    assert lab.running("s_web")
+    assert "update paused" in lab.meshctl(1, *command, stdin=text({"web": {"deploy": watched, "entrypoint": ["false"]}}), rc=1).stderr
 
 
 def test_an_earlier_rollback_of_a_service_fails_no_deploy(lab: Lab) -> None:

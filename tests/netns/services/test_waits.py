@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from meshlab import IMAGE, Lab
+from meshlab import IMAGE, MESHCTL, Lab, wait_for
 
 pytestmark = pytest.mark.any_plane
 
@@ -34,6 +34,20 @@ def test_a_change_that_starts_no_task_is_not_watched(managers: Lab) -> None:
     assert lab.meshctl(3, "service", "scale", "web=1").stdout.endswith("verify: Service web converged\n")
     lab.meshctl(1, "service", "scale", "web=0")
     assert alive(lab, "web") == 0
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("fault", ["kill", "cut"])
+def test_a_wait_at_another_manager_outlasts_the_leader(fresh_lab: Any, fault: str) -> None:
+    lab = fresh_lab(nodes=3, managers=3)
+    leader = lab.leader()
+    other = leader % 3 + 1
+    client = lab.spawn(other, MESHCTL, "-H", f"unix://{lab.sock(other)}", "service", "create", "--name", "web", "--no-resolve-image",
+                       "--constraint", "node.labels.web==yes", "--update-monitor", "1s", IMAGE)
+    wait_for(lambda: lab.get(other, "/tasks"), what="the task that waits")
+    lab.verb(fault, leader)
+    wait_for(lambda: lab.meshctl(other, "node", "update", "--label-add", "web=yes", f"n{other}", rc=None).returncode == 0, 60, "a new leader")
+    assert client.wait(60) == 0 and lab.running("web", other)
 
 
 def test_a_deploy_that_starts_no_task_is_not_watched(lab: Lab) -> None:

@@ -52,12 +52,31 @@ export function explanation(why) {
 		why.Findings.map(f => show(f, f.Name && f.Name !== why.Name && link(['services', f.Name], f.Name))));
 }
 
+/** @type {Record<string, [import('../core/types.js').Tone, string]>} */
+const CHANGE_STATES = {
+	running: ['info', 'In progress'], verifying: ['info', 'Verifying'], paused: ['error', 'Paused'], rolled_back: ['warning', 'Rolled back'],
+	failed: ['error', 'Failed'], superseded: ['idle', 'Superseded'],
+};
+
+/**
+ * The leader's word on the last change, unless that has completed.
+ * @param {{State: string, Message: string, Wanted: number, Running: number, Complete: number, Job?: object, WaitsFor?: string} | undefined} change
+ */
+function changeLine(change) {
+	if (!change || !(change.State in CHANGE_STATES)) return h('p', { hidden: true });
+	const { State, Message, Wanted, Running, Complete, Job, WaitsFor } = change;
+	return h('p.row.change-state', null, h('b', null, 'Last change'), badge(...CHANGE_STATES[State]),
+		Job ? `${Complete} of ${Wanted} complete` : `${Running} of ${Wanted} tasks`, quiet(WaitsFor ? `waits for ${WaitsFor}` : Message));
+}
+
 /** @type {Tab} */
 function overviewTab({ ID }, signal) {
 	const why = watch(`/_mesh/why?kind=service&name=${ID}`, signal, { on: ['service', 'task'], every: 10000 });
 	const hour = watch(`/_mesh/usage/services/${ID}`, signal, { every: 10000 }), tasks = taskList('service', ID, signal);
 	const names = serviceRoutes(ID, signal);
+	const change = watch(`/_mesh/services/${ID}/change`, signal, { on: ['service', 'task'], every: 2500 });
 	return service => [
+		changeLine(change.value),
 		card(why.value?.Well === false ? 'What is wrong' : 'Diagnosis', loaded(why, explanation),
 			h('a', { href: address(['traffic'], { to: service.Spec.Name }) }, 'Follow its packets')),
 		names(service),

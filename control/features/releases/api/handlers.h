@@ -4,4 +4,4 @@
 
 #include "control/api/mesh/handlers.h"
 
-api_handler api_mesh_release_create;
+api_handler api_mesh_release_create, api_mesh_service_change;

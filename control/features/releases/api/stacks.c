@@ -246,6 +246,7 @@ const struct route releases_routes[] = {
 	{ "GET", "/_mesh/stacks/{}/status", api_mesh_stack_release, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/stacks/{}/plan", api_mesh_stack_plan, R_MANAGER },
 	{ "GET", "/_mesh/stacks/{}/source", api_mesh_stack_source, R_MANAGER },
+	{ "GET", "/_mesh/services/{}/change", api_mesh_service_change, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/secrets/{}/releases", api_mesh_secret_releases, R_MANAGER },
 	{ "GET", "/_mesh/configs/{}/releases", api_mesh_config_releases, R_MANAGER },
 	{ 0 },

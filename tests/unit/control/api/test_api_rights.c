@@ -178,6 +178,7 @@ static void only_these_routes_are_open(void **)
 		"/_mesh/backup/restore "
 		"/_mesh/addresses /_mesh/addresses/x /_mesh/routes /_mesh/certificates /_mesh/certificates/root "
 		"/_mesh/usage /_mesh/usage/nodes/x /_mesh/usage/services/x /_mesh/services/x/history "
+		"/_mesh/services/x/change "
 		"/_mesh/services/x /_mesh/users /nodes /nodes/x /services /services/x /services/x/logs /tasks /tasks/x "
 		"/tasks/x/logs /networks /networks/x /secrets /secrets/x /containers/json /containers/x/json "
 		"/containers/x/logs /containers/x/top /containers/x/stats /containers/x/changes /containers/x/x/json "
