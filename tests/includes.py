@@ -21,7 +21,7 @@ def meshd(*folders: str) -> list[str]:
     """All that is below the daemon but the features, and these of its folders."""
     others = [f"control/{d}/" for d in os.listdir(os.path.join(ROOT, "control")) if d not in ("meshd", "features")]
     return ["base/", "dataplane/dp.h", "dataplane/state/state.h", "dataplane/state/listener.h", "dataplane/parts/firewall/tracer.h",
-            "dataplane/report/chain.h", "dataplane/report/refusals.h", "dataplane/state/outcomes.h", *others, *(f"control/meshd/{f}" for f in folders)]
+            "dataplane/report/asked.h", "dataplane/report/chain.h", "dataplane/report/refusals.h", "dataplane/report/unread.h", "dataplane/state/outcomes.h", *others, *(f"control/meshd/{f}" for f in folders)]
 
 
 # Each folder of control/api may include those before it; "" is the router.

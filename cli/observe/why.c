@@ -22,10 +22,10 @@ static json_t *own_answer(const char *cause, const char *text, const char *evide
 		json_array_append_new(lines, json_string(evidence));
 	for (; *commands; commands++)
 		json_array_append_new(run, json_string(*commands));
-	return json_pack("{s:s,s:s,s:s,s:b,s:s,s:[{s:s,s:s,s:s,s:s,s:s,s:o,s:s,s:o}],s:[],s:[],s:[],s:[]}", "Kind",
+	return json_pack("{s:s,s:s,s:s,s:b,s:s,s:[{s:s,s:s,s:s,s:s,s:s,s:o,s:s,s:o}],s:[],s:[],s:[],s:[],s:[]}", "Kind",
 	                 "cluster", "Name", "", "ID", "", "Well", 0, "Summary", "cannot be asked", "Findings",
 	                 "Severity", "error", "Cause", cause, "Kind", "cluster", "Name", "", "Text", text, "Evidence",
-	                 lines, "Mend", mend, "Commands", run, "Traffic", "Checked", "Untried", "Unknown");
+	                 lines, "Mend", mend, "Commands", run, "Traffic", "Checked", "Untried", "Unknown", "Services");
 }
 
 static json_t *without_daemon(const struct cli *c, int rc, const struct mesh_err *err)
@@ -112,19 +112,32 @@ static void print_lines(const char *mark, const json_t *lines)
 		printf("%-9s%s\n", i ? "" : mark, js(v, ""));
 }
 
-static const char *claim_of(const json_t *a)
-{
-	if (!jb(a, "Well") || !*js(a, "Name") || streq(js(a, "Kind"), "stack") || json_array_size(jo(a, "Findings")))
-		return "";
-	return json_array_size(jo(a, "Untried")) ? "; no fault was found, but not all was tried" : "; nothing is wrong";
-}
-
 static void print_summary(const json_t *escaped)
 {
 	const char *name = js(escaped, "Name");
 
-	printf("%s%s%s: %s%s\n", js(escaped, "Kind"), *name ? " " : "", name, js(escaped, "Summary"),
-	       claim_of(escaped));
+	printf("%s%s%s: %s", js(escaped, "Kind"), *name ? " " : "", name, js(escaped, "Summary"));
+	if (*js(escaped, "State"))
+		printf("; %s: %s", js(escaped, "State"), js(escaped, "Reason"));
+	putchar('\n');
+}
+
+/* The summary of a stack or the cluster has only the numbers. */
+static void print_states(const json_t *escaped)
+{
+	static const char *const states[] = { "serving", "unknown" };
+	if (*js(escaped, "State"))
+		return;
+
+	for (size_t i = 0; i < ARRAY_SIZE(states); i++) {
+		const char *mark = states[i];
+		EACH(service, jo(escaped, "Services")) {
+			if (!streq(js(service, "State"), states[i]))
+				continue;
+			printf("%-9s%s: %s\n", mark, js(service, "Name"), js(service, "Reason"));
+			mark = "";
+		}
+	}
 }
 
 static void print_answer(const json_t *answer)
@@ -139,6 +152,7 @@ static void print_answer(const json_t *answer)
 		finding_print(stdout, v, !streq(kind, "task") && !streq(js(v, "Name"), js(answer, "Name")));
 	if (!jb(a, "Well"))
 		return;
+	print_states(a);
 	print_lines("traffic", jo(a, "Traffic"));
 	print_lines("checked", jo(a, "Checked"));
 	print_lines("untried", jo(a, "Untried"));
@@ -195,7 +209,7 @@ static int run_why(struct cli *c, struct mesh_err *err)
 }
 
 static const struct flag flags[] = {
-	{ "all", 'a', F_BOOL, NULL, NULL, "On a terminal, show the whole answer also if all is well" },
+	{ "all", 'a', F_BOOL, NULL, NULL, "On a terminal, show the whole answer also without a warning" },
 	FORMAT_ITEM_FLAG,
 	{ "no-connect", 0, F_BOOL, NULL, NULL, "Open no connections to its ports and names" },
 	{ "type", 0, F_STR, NULL, NULL, "What NAME is, if several things have it: service, task, stack or node",
@@ -207,7 +221,8 @@ const struct command cmd_why = {
 	.summary = "Say what is wrong with a service, task, stack or node, and how to fix it",
 	.more = "Looks at errors and exit codes of tasks, their logs, health checks and sockets, at what rules\n"
 		"out each node, at names that tasks ask for in vain, at dropped packets, and at updates. Of a\n"
-		"service that is well it gives a few lines on a terminal; --all adds how traffic reaches it.\n"
+		"service without a warning it gives a few lines on a terminal; --all adds how traffic reaches it.\n"
+		"A service is serving (a success was seen), failing, or unknown.\n"
 		"Without NAME it looks at the whole cluster.\n"
 		"\n"
 		"The nodes connect to its TCP ports and its names, and the answer says what was checked.\n"

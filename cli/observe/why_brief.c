@@ -45,7 +45,7 @@ static size_t rows_of_note(const json_t *f, size_t columns)
 
 static size_t rows_of_answer(const json_t *answer, size_t columns)
 {
-	size_t rows = 1;
+	size_t rows = 1 + json_array_size(jo(answer, "Services"));
 
 	EACH(f, jo(answer, "Findings"))
 		rows += rows_of_note(f, columns);

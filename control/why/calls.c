@@ -319,6 +319,16 @@ static bool has_search_domain(const struct inquiry *q, const struct why_name *as
 	return false;
 }
 
+/* A crawler or a mail server looks up the outside names that its work brings, and goes on without them. */
+static bool is_own_affair(const struct inquiry *q, const char *name, bool hit_client)
+{
+	if (!strchr(name, '.') || is_name_of_machine(name) || !has_egress(q))
+		return false;
+	if (why_is_failing(q) || why_clients_fail(q))
+		return false;
+	return !hit_client || why_success_age(q);
+}
+
 /* Returns whether it has added a finding. Names that no service has are told only if the log or the spec points to them. */
 static bool assess_name(struct inquiry *q, const struct md_task *t, const struct why_name *asked, int severity)
 {
@@ -339,6 +349,10 @@ static bool assess_name(struct inquiry *q, const struct md_task *t, const struct
 	if (!logged && !has_search_domain(q, asked)) /* Many programs log the error without the name. */
 		logged = why_log_says(q, t, SAYS_LOOKUP_FAILED);
 
+	bool hit_client = why_hit_last_client(q, t, asked->age_ns);
+	if (!o.service && !in_spec && is_own_affair(q, name, hit_client))
+		severity = FINDING_INFO;
+
 	struct finding *f;
 	if (o.shared)
 		f = why_tell_task_name(q, logged || in_spec ? severity : FINDING_INFO, name, named);
@@ -349,6 +363,8 @@ static bool assess_name(struct inquiry *q, const struct md_task *t, const struct
 	else
 		return false;
 
+	if (hit_client)
+		q->last_client_failed = true;
 	finding_evidence(f, "%s asked for it %s ago", why_task_name(q, t), why_span(q, asked->age_ns));
 	if (variable) /* The value is left out, because it may have a password. */
 		finding_evidence(f, "the name is in the variable %.*s", (int)strcspn(variable, "="), variable);
@@ -365,12 +381,11 @@ static int severity_of_lookup(const struct inquiry *q, const struct md_task *t, 
 	if (t->desired_state > MD_TASK_COMPLETE || t->desired_state == MD_TASK_SHUTDOWN)
 		return FINDING_OK;
 
-	bool hit_client = why_hit_last_client(q, t, age_ns);
-	if (!hit_client && age_ns >= ASKED_NS)
+	if (age_ns >= ASKED_NS)
 		return FINDING_OK;
 	if (failing)
 		return why_severity_by_tasks(q);
-	return hit_client || age_ns < LASTS_NS ? FINDING_WARNING : FINDING_INFO;
+	return age_ns < LASTS_NS ? FINDING_WARNING : FINDING_INFO;
 }
 
 enum log_state { LOG_KNOWN, LOG_UNKNOWN };
@@ -439,4 +454,5 @@ void why_assess_calls(struct inquiry *q)
 		assess_no_route(q);
 
 	why_assess_connections(q);
+	why_assess_hidden(q);
 }

@@ -16,21 +16,13 @@ static const struct doctor_checked *checked_of(const struct inquiry *q)
 	return c ? c : &none;
 }
 
-static const struct why_requests *last_success(const struct inquiry *q)
-{
-	static const struct why_requests none;
-	const struct why_requests *last = &none;
-
-	LIST_EACH(&q->facts->requests, const struct why_requests, r)
-		if (streq(r->service.s, q->service->meta.id) && r->succeeded_ns > 0 &&
-		    (last == &none || r->succeeded_ns < last->succeeded_ns))
-			last = r;
-	return last;
-}
-
 int64_t why_success_age(const struct inquiry *q)
 {
-	return last_success(q)->succeeded_ns;
+	int64_t age = 0;
+	LIST_EACH(&q->facts->requests, const struct why_requests, r)
+		if (streq(r->service.s, q->service->meta.id))
+			age = why_newer(age, r->succeeded_ns);
+	return age;
 }
 
 void why_assess_checked(struct inquiry *q)
@@ -107,24 +99,7 @@ static void tell_worker(struct inquiry *q, struct why_answer *out)
 		          facts->log.v[facts->log.n - 1]);
 }
 
-/* While tasks run, a success is out of date if its task has ended, or if all of them were created after it. */
-static bool is_current(const struct inquiry *q, const struct why_requests *r)
-{
-	if (!q->running.len)
-		return true;
-
-	const struct md_task *by = store_get(q->s, STORE_TASK, r->succeeded_by.s);
-	bool ended = by ? !md_task_wanted(by) : !ID_EMPTY(r->succeeded_by);
-	if (ended)
-		return false;
-
-	TASK_EACH(&q->running, t)
-		if (q->now - t->meta.created_at >= r->succeeded_ns)
-			return true;
-	return false;
-}
-
-static const char *recent_failures(struct inquiry *q)
+static void tell_recent_failures(struct inquiry *q, const char *prefix, struct why_answer *out)
 {
 	unsigned long long all = 0;
 	unsigned long long failed = 0;
@@ -134,29 +109,21 @@ static const char *recent_failures(struct inquiry *q)
 			all += r->recent;
 			failed += r->recent_failed;
 		}
-	return failed ? why_text(q, ", but %llu of %llu failed in the last minute", failed, all) : "";
+	if (failed)
+		strs_addf(&out->checked, "%s%llu of %llu requests failed in the last minute", prefix, failed, all);
 }
 
 /* Only the proxies see requests, and a connection does not show what the program answers. */
 static void tell_requests(struct inquiry *q, const char *prefix, struct why_answer *out)
 {
 	const struct str_map *labels = &q->service->spec.labels;
-	int64_t age = why_success_age(q);
 	if (q->job || why_has_finished(q) || (!q->wanted && !q->service->scale))
 		return;
 
 	if (!md_is_proxied(labels))
 		strs_addf(&out->unknown,
 		          "%swhether requests to it succeed: none passes the front door, so none was seen", prefix);
-	else if (!age)
-		strs_addf(&out->unknown, "%swhether requests to it succeed: no success has been seen", prefix);
-	else if (!is_current(q, last_success(q)))
-		strs_addf(&out->unknown,
-		          "%swhether requests to it succeed: the last success, %s ago, was an earlier task's", prefix,
-		          why_span(q, age));
-	else
-		strs_addf(&out->checked, "%sa request to it succeeded %s ago%s", prefix, why_span(q, age),
-		          recent_failures(q));
+	tell_recent_failures(q, prefix, out);
 
 	if (md_has_names(labels))
 		strs_addf(&out->unknown,
@@ -190,9 +157,6 @@ void why_tell_checked_subject(struct inquiry *q)
 {
 	if (q->out->kind == WHY_NODE)
 		strs_add(&q->out->checked, "its state, and the checks of meshctl doctor");
-	if (q->out->kind == WHY_CLUSTER)
-		strs_add(&q->out->unknown,
-		         "whether requests succeed: meshctl why SERVICE says if it has seen a success");
 
 	if (!q->facts->checked) {
 		strs_add(&q->out->untried, "ports and names: only a plain meshctl why connects to them");

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 /* Says whether the clients of a service are answered, whatever the cause is. */
-#include "control/manager/store/notices.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
 #include "control/model/nodes/replace.h"
@@ -10,10 +9,8 @@
 
 #define FAILURES_MIN 3
 #define BURST_MS 2000  /* Failures within this time may be one run of a port scanner. */
-#define QUIET_MS 30000 /* Failures are over after this time and twice their longest pause. */
 #define USUAL_FACTOR 3 /* A series must be so many times longer than those that scanners have caused, */
 #define USUAL_MAX 20   /* which are taken to be no longer than this. */
-#define SLACK_NS (2 * NS_PER_SEC)
 
 enum way_to_fail { UNANSWERED, REFUSED, TIMED_OUT, NO_TASK };
 
@@ -24,12 +21,12 @@ struct harm {
 	int64_t last_ns;
 	uint16_t port;
 	const struct md_task *task; /* It has not answered, or it is the caller. */
+	int64_t pause_ns;           /* This is the longest pause between two failures. */
 };
 
 /* ---- successes ---- */
 
-/* An age of 0 is unknown. */
-static int64_t newer(int64_t a_ns, int64_t b_ns)
+int64_t why_newer(int64_t a_ns, int64_t b_ns)
 {
 	if (a_ns <= 0 || b_ns <= 0)
 		return MAX(MAX(a_ns, b_ns), 0);
@@ -50,26 +47,25 @@ static int64_t request_age(const struct inquiry *q)
 {
 	int64_t age = 0;
 	LIST_EACH(&q->facts->requests, const struct why_requests, r)
-		if (streq(r->service.s, q->service->meta.id))
-			age = newer(age, r->served_ns);
+		if (strcmp(r->service.s, q->service->meta.id) == 0)
+			age = why_newer(age, r->served_ns);
 	return age;
 }
 
-/* Any byte counts as an answer here. */
-static int64_t answer_age(const struct inquiry *q)
+int64_t why_answer_age(const struct inquiry *q)
 {
 	int64_t age = 0;
 	LIST_EACH(&q->facts->clients, const struct why_clients, c)
 		if (streq(c->service.s, q->service->meta.id))
-			age = newer(age, c->served_ns);
+			age = why_newer(age, c->served_ns);
 	TASK_EACH(&q->running, t)
-		age = newer(age, why_facts_of(q, t)->answered_ns);
+		age = why_newer(age, why_facts_of(q, t)->answered_ns);
 	return age;
 }
 
 int64_t why_served_age(const struct inquiry *q)
 {
-	return md_is_proxied(&q->service->spec.labels) ? why_success_age(q) : answer_age(q);
+	return md_is_proxied(&q->service->spec.labels) ? why_success_age(q) : why_answer_age(q);
 }
 
 bool why_used_to(const struct inquiry *q, char *entry)
@@ -85,9 +81,25 @@ static bool is_series(const struct outcome_series *s)
 	return s->count >= FAILURES_MIN && s->last_ms - s->first_ms >= BURST_MS;
 }
 
+static int64_t pause_of(const struct outcome_series *s)
+{
+	return (int64_t)MIN(s->gap_ms, UINT32_MAX) * NS_PER_MS;
+}
+
+/* A long poll and a scanner leave without an answer too. */
+static bool answers_others(const struct inquiry *q, const struct md_task *t, int64_t failure_ns)
+{
+	return came_after(why_facts_of(q, t)->answered_ns, failure_ns + WHY_ANSWERS_OTHERS_NS);
+}
+
+/* Failures that recur come before newer ones that do not. */
 static void keep_newest(struct harm *kept, struct harm other)
 {
-	if (!kept->count || other.last_ns < kept->last_ns)
+	bool recurs = why_recurs(other.last_ns, other.pause_ns);
+	bool kept_recurs = why_recurs(kept->last_ns, kept->pause_ns);
+	bool is_better = recurs == kept_recurs ? other.last_ns < kept->last_ns : recurs;
+
+	if (!kept->count || is_better)
 		*kept = other;
 }
 
@@ -101,14 +113,13 @@ static void find_unanswered(const struct inquiry *q, const struct md_task *t, co
 {
 	LIST_EACH(&o->ports, const struct outcome_port, p) {
 		int64_t last_ns = age_of(o, p->unanswered.last_ms);
-		if (!is_series(&p->unanswered) || came_after(why_facts_of(q, t)->answered_ns, last_ns))
-			continue;
-		if (!has_answered_at(q, p))
+		if (!is_series(&p->unanswered) || answers_others(q, t, last_ns) || !has_answered_at(q, p))
 			continue;
 
 		bool unusual = p->held >= FAILURES_MIN || p->unanswered.count > USUAL_FACTOR * MIN(p->usual, USUAL_MAX);
-		if (unusual && outcome_series_lasts(&p->unanswered, o->now_ms, QUIET_MS))
-			keep_newest(out, (struct harm){ UNANSWERED, p->unanswered.count, last_ns, p->port, t });
+		if (unusual)
+			keep_newest(out, (struct harm){ UNANSWERED, p->unanswered.count, last_ns, p->port, t,
+			                                pause_of(&p->unanswered) });
 	}
 }
 
@@ -124,17 +135,19 @@ static void add_held_clients(const struct inquiry *q, const struct md_task *t, c
 {
 	LIST_EACH(&o->ports, const struct outcome_port, p) {
 		int64_t last_ns = age_of(o, p->unanswered.last_ms);
-		if (p->held <= 0 || !has_answered_at(q, p) || came_after(answer_age(q), last_ns))
+		if (p->held <= 0 || !has_answered_at(q, p) || came_after(why_answer_age(q), last_ns) ||
+		    answers_others(q, t, last_ns))
 			continue;
 
 		hang->held += p->held;
 		hang->failures += p->unanswered.count;
 		hang->first_ns = MAX(hang->first_ns, age_of(o, p->unanswered.first_ms));
-		keep_newest(&hang->newest, (struct harm){ UNANSWERED, p->unanswered.count, last_ns, p->port, t });
+		keep_newest(&hang->newest, (struct harm){ UNANSWERED, p->unanswered.count, last_ns, p->port, t,
+		                                          pause_of(&p->unanswered) });
 	}
 }
 
-/* A hang does not end by time, because a program whose queue of connections is full accepts no further client. */
+/* The clients of all tasks count together while none answers. */
 static void find_hang(const struct hang *hang, struct harm *out)
 {
 	if (hang->held < FAILURES_MIN || hang->first_ns - hang->newest.last_ns < BURST_MS * NS_PER_MS)
@@ -166,13 +179,12 @@ static void find_failed_calls(const struct inquiry *q, const struct md_task *cal
 			continue;
 
 		int64_t last_ns = age_of(o, c->failures.last_ms);
-		if (!outcome_series_lasts(&c->failures, o->now_ms, QUIET_MS))
-			continue;
-		if (has_started_within(q, last_ns) || came_after(answer_age(q), last_ns))
+		if (has_started_within(q, last_ns) || came_after(why_answer_age(q), last_ns))
 			continue;
 
 		enum way_to_fail how = c->failure == OUTCOME_REFUSED ? REFUSED : TIMED_OUT;
-		keep_newest(out, (struct harm){ how, c->failures.count, last_ns, c->port, caller });
+		keep_newest(out,
+		            (struct harm){ how, c->failures.count, last_ns, c->port, caller, pause_of(&c->failures) });
 	}
 }
 
@@ -200,12 +212,19 @@ static void find_refusals(const struct inquiry *q, struct harm *out)
 
 	LIST_EACH(&q->facts->clients, const struct why_clients, c)
 		if (streq(c->service.s, q->service->meta.id) && c->third_refused_ns > 0 &&
-		    c->refused_ns < WHY_SLOW_START_NS && !came_after(answer_age(q), c->third_refused_ns))
-			keep_newest(out,
-			            (struct harm){ .how = NO_TASK, .count = FAILURES_MIN, .last_ns = c->refused_ns });
+		    !came_after(why_answer_age(q), c->third_refused_ns))
+			keep_newest(out, (struct harm){ .how = NO_TASK,
+			                                .count = FAILURES_MIN,
+			                                .last_ns = c->refused_ns,
+			                                .pause_ns = c->third_refused_ns - MAX(c->refused_ns, 0) });
 }
 
-/* The count of the result is 0 if no clients fail. A service that is meant to have no task has none. */
+static bool goes_on(const struct harm *h)
+{
+	return h->count && why_recurs(h->last_ns, h->pause_ns);
+}
+
+/* The count of the result is 0 if no clients have failed. A service that is meant to have no task has none. */
 static struct harm find_harm(const struct inquiry *q)
 {
 	struct harm harm = { 0 };
@@ -226,7 +245,7 @@ static struct harm find_harm(const struct inquiry *q)
 		}
 	}
 	find_hang(&hang, &harm);
-	if (!harm.count)
+	if (!goes_on(&harm))
 		find_refusals(q, &harm);
 	return harm;
 }
@@ -237,15 +256,16 @@ static bool requests_fail(const struct inquiry *q)
 	uint64_t failures = 0;
 
 	LIST_EACH(&q->facts->requests, const struct why_requests, r)
-		if (streq(r->service.s, q->service->meta.id) && r->code / 100 != 4 &&
-		    !came_after(success_ns, r->failed_ns))
+		if (strcmp(r->service.s, q->service->meta.id) == 0 && r->code / 100 != 4 && !r->answers_others &&
+		    why_recurs(r->failed_ns, r->pause_ns) && !came_after(success_ns, r->failed_ns))
 			failures += r->failures;
 	return failures >= FAILURES_MIN;
 }
 
 bool why_clients_fail(const struct inquiry *q)
 {
-	return requests_fail(q) || find_harm(q).count;
+	struct harm harm = find_harm(q);
+	return requests_fail(q) || goes_on(&harm);
 }
 
 /* ---- findings ---- */
@@ -274,7 +294,7 @@ static const char *text_of(struct inquiry *q, const struct harm *h)
 static void tell_harm(struct inquiry *q, const struct harm *h)
 {
 	bool explained = why_is_explained(q);
-	int64_t success_ns = answer_age(q);
+	int64_t success_ns = why_answer_age(q);
 	struct finding *f = why_add(q, FINDING_ERROR, FOUND_CLIENTS, "its clients fail: %s", text_of(q, h));
 	f->harm = true;
 
@@ -312,64 +332,28 @@ static void assess_front_door(struct inquiry *q)
 void why_assess_clients(struct inquiry *q)
 {
 	struct harm harm = find_harm(q);
-	if (harm.count && !why_has_harm(q))
+	if (harm.count)
+		q->failure_ns = why_newer(q->failure_ns, harm.last_ns);
+	if (goes_on(&harm) && !why_has_harm(q))
 		tell_harm(q, &harm);
 	assess_front_door(q);
 }
 
-/* A program that logs an error for each piece of work has its calls answered all the same. */
-static int64_t work_age(const struct inquiry *q, int64_t clients_ns)
+/* A program that has closed its port has no socket for it. */
+bool why_has_clients(const struct inquiry *q)
 {
-	int64_t age = clients_ns;
-	LIST_EACH(&q->facts->outcomes, const struct why_outcomes, o) {
-		const struct md_task *t = why_outcomes_task(q, o);
-		if (!t || !streq(t->service.s, q->service->meta.id))
-			continue;
-
-		LIST_EACH(&o->of.calls, const struct outcome_call, c)
-			if (!c->inbound && c->kind != OUTCOME_LOCALHOST)
-				age = newer(age, age_of(&o->of, c->answered_ms));
-	}
-
-	const struct why_error *e = why_newest_error(q);
-	return e && MAX(e->last_ns, 0) - SLACK_NS < age ? 0 : age;
-}
-
-static bool is_unconfirmed(const struct inquiry *q, const char *subject)
-{
-	const struct md_notices *n = notices_get(q->s);
-	if (!n)
+	if (q->job)
 		return false;
+	if (md_is_proxied(&q->service->spec.labels))
+		return true;
 
-	LIST_EACH(&n->status.alerts, const struct md_alert, a)
-		if (a->unconfirmed && !a->ended_at && streq(a->subject, subject))
+	LIST_EACH(&q->service->endpoint.ports, const struct md_port, p)
+		if (why_used_to(q, history_answers(q->service->meta.id, (uint16_t)p->target)))
 			return true;
-	return false;
-}
 
-static bool used_to_answer(const struct inquiry *q)
-{
 	const struct why_task *facts = why_running_facts(q);
-	if (!facts)
-		return false;
-
-	LIST_EACH(&facts->sockets, const struct why_socket, s)
-		if (why_used_to(q, history_answers(q->service->meta.id, s->port)))
+	for (size_t i = 0; facts && i < facts->sockets.n; i++)
+		if (why_used_to(q, history_answers(q->service->meta.id, facts->sockets.v[i].port)))
 			return true;
 	return false;
-}
-
-void why_tell_success(struct inquiry *q, struct why_answer *out)
-{
-	struct why_success *s = LIST_ADD(&out->successes);
-	s->service = xstrdup(q->name);
-	s->has_clients = !q->job && (md_is_proxied(&q->service->spec.labels) || used_to_answer(q));
-	s->requests_ns = request_age(q);
-	s->clients_ns = newer(s->requests_ns, answer_age(q));
-	s->work_ns = work_age(q, s->clients_ns);
-
-	if (is_unconfirmed(q, why_text(q, "service %s", q->name)))
-		strs_addf(&out->untried,
-		          "whether the trouble of %s is over: its alert is unconfirmed, and waits for a success",
-		          q->name);
 }

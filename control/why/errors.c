@@ -102,7 +102,7 @@ const struct why_error *why_newest_error(const struct inquiry *q)
 	return newest_error(q, ANY_ERROR);
 }
 
-/* One trace proves no fault, but "nothing is wrong" would mislead beside it. */
+/* One trace proves no fault, so it is a note. */
 static void mention_trace(struct inquiry *q)
 {
 	const struct why_error *e = newest_error(q, ONLY_TRACES);
@@ -150,7 +150,11 @@ static void find_repeated(const struct inquiry *q, const struct md_task *t, stru
 static void tell_repeated(struct inquiry *q, const struct repeated_error *r)
 {
 	const struct why_error *e = r->error;
-	struct finding *f = why_add(q, r->own ? FINDING_WARNING : FINDING_INFO, FOUND_LOG,
+	bool recurs = is_ongoing(e) || why_recurs(e->last_ns, 0);
+	if (r->own && !recurs)
+		q->last_client_failed = true;
+
+	struct finding *f = why_add(q, r->own && recurs ? FINDING_WARNING : FINDING_INFO, FOUND_LOG,
 	                            "the program runs, but logs the same error again and again");
 
 	why_show_error(f, e);

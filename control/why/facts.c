@@ -105,7 +105,9 @@ static SCHEMA(SF(1, ID, "Service", service, 0),
                  SF(12, I64, "Succeeded", succeeded_ns, 0),
                  SF(13, ID, "SucceededBy", succeeded_by, 0),
                  SF(14, U32, "RecentStreaks", recent_streaks, 0),
-                 SF(15, I64, "Error", error_ns, 0));
+                 SF(15, I64, "Error", error_ns, 0),
+                 SF(16, I64, "Pause", pause_ns, 0),
+                 SF(17, BOOL, "AnswersOthers", answers_others, 0));
 #undef T
 
 #define T why_share
@@ -117,6 +119,17 @@ static SCHEMA(SF(1, ID, "Service", service, 0),
                  SF(2, I64, "Served", served_ns, 0),
                  SF(3, I64, "Refused", refused_ns, 0),
                  SF(4, I64, "ThirdRefused", third_refused_ns, 0));
+#undef T
+
+#define T why_unread
+static SCHEMA(SF(1, ID, "Task", task, 0),
+                 SF(2, U16, "Port", port, 0),
+                 SF(3, BOOL, "UDP", udp, 0),
+                 SF(4, I64, "Waited", waited_ns, 0));
+#undef T
+
+#define T why_resolved
+static SCHEMA(SF(1, ID, "Service", service, 0), SF(2, STR, "Name", name, 0), SF(3, STR, "Address", address, 0));
 #undef T
 
 #define T why_record
@@ -131,7 +144,9 @@ SCHEMA(SF_PTR(1, "Task", task, why_task, 0),
        SF_SUB(9, LIST_OF, "Faults", faults, finding, &node_finding_schema, 0),
        SF_PTR(10, "Lookups", lookups, service_lookups, 0),
        SF_LIST(11, "Clients", clients, why_clients, 0),
-       SF(12, STRS, "History", history, 0));
+       SF(12, STRS, "History", history, 0),
+       SF_LIST(13, "Unread", unread, why_unread, 0),
+       SF_LIST(14, "Resolved", resolved, why_resolved, 0));
 #undef T
 
 static void empty_if_null(char **text)
@@ -233,6 +248,14 @@ int why_facts_add(struct why_facts *f, const struct map *tasks, const char *node
 	for (size_t i = 0; i < r.history.n && i < WHY_HISTORY_MAX && f->history.count < ALL_MAX; i++)
 		map_put(&f->history, r.history.v[i], NULL);
 
+	for (size_t i = 0; i < r.unread.n && i < WHY_UNREAD_MAX && f->unread.n < ALL_MAX; i++) {
+		mesh_id_set(r.unread.v[i].node.s, node);
+		*LIST_ADD(&f->unread) = r.unread.v[i];
+	}
+	for (size_t i = 0; i < r.resolved.n && i < WHY_RESOLVED_MAX && f->resolved.n < ALL_MAX; i++)
+		if (r.resolved.v[i].name && r.resolved.v[i].address)
+			sch_copy(&why_resolved_schema, LIST_ADD(&f->resolved), &r.resolved.v[i]);
+
 	for (size_t i = 0; i < r.silent.n && f->silences.n < ALL_MAX; i++) {
 		if (!mesh_id_valid(r.silent.v[i]))
 			continue;
@@ -283,6 +306,8 @@ void why_facts_fini(struct why_facts *f)
 	free(f->shares.v);
 	free(f->silences.v);
 	free(f->clients.v);
+	free(f->unread.v);
+	sch_list_clear(&why_resolved_schema, &f->resolved);
 	map_fini(&f->history);
 	findings_fini(&f->faults);
 	*f = (struct why_facts){ 0 };

@@ -31,6 +31,8 @@
 #define WHY_FAULTS_MAX 64
 #define WHY_DISKS_MAX 8
 #define WHY_HISTORY_MAX 1500
+#define WHY_UNREAD_MAX 256
+#define WHY_RESOLVED_MAX 256
 
 struct why_socket {
 	enum md_protocol protocol;
@@ -136,6 +138,9 @@ struct why_requests {
 	task_id succeeded_by;         /* The id is empty if the task is not known. */
 	uint32_t grpc;                /* This is the status of the last failure, if that was a gRPC call. */
 
+	int64_t pause_ns;    /* This is the longest pause between two of the failures. */
+	bool answers_others; /* The last failure was a client that gave up on a task that answers others. */
+
 	/* These members cover the last minute. */
 	uint32_t recent, recent_failed;
 	uint64_t recent_ms;      /* This is the sum of the latencies. */
@@ -158,7 +163,24 @@ struct why_clients {
 	int64_t refused_ns, third_refused_ns;
 };
 
+/* Data waits in the sockets at one port of a task, which has sent nothing there since the data came. */
+struct why_unread {
+	task_id task;
+	uint16_t port;
+	bool udp;
+	int64_t waited_ns;
+	node_id node; /* The manager sets this member. */
+};
+
+/* An outside name server has given this address to a task of the service. */
+struct why_resolved {
+	service_id service;
+	char *name, *address;
+};
+
 struct why_record {
+	SCH_LIST(struct why_unread) unread;
+	SCH_LIST(struct why_resolved) resolved;
 	SCH_LIST(struct why_clients) clients;
 	struct str_list history; /* history.h has these entries. */
 	SCH_LIST(struct why_requests) requests;
@@ -209,6 +231,8 @@ struct why_facts {
 	SCH_LIST(struct why_share) shares;
 	SCH_LIST(struct why_silence) silences;
 	SCH_LIST(struct why_clients) clients;
+	SCH_LIST(struct why_unread) unread;
+	SCH_LIST(struct why_resolved) resolved;
 	struct map history;        /* This has the entries of all nodes as its keys. */
 	struct findings faults;    /* The name of each is the id of the node that has reported it. */
 	const struct map *checked; /* This is borrowed from doctor_checked_make, or NULL if nothing was tried. */

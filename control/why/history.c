@@ -41,6 +41,11 @@ char *history_reaches(const char *service, const struct outcome_call *call)
 	return xasprintf("%s reaches %.80s:%u", service, call->host ?: call->peer, call->port);
 }
 
+char *history_had_clients(const char *task)
+{
+	return xasprintf("%s had clients", task);
+}
+
 /* Returns false if the present look has seen all entries. */
 static bool forget_oldest(struct history *h)
 {
@@ -96,24 +101,32 @@ static struct clients *clients_of(struct history *h, const char *service)
 	return c;
 }
 
-void history_take_outcomes(struct history *h, const char *service, const struct task_outcomes *o)
+void history_remember(struct history *h, const char *service, const struct task_outcomes *o)
 {
-	struct clients *c = clients_of(h, service);
-
-	LIST_EACH(&o->ports, const struct outcome_port, p) {
+	LIST_EACH(&o->ports, const struct outcome_port, p)
 		if (p->served_ms)
 			add_entry(h, history_answers(service, p->port));
-		c->served_ms = MAX(c->served_ms, p->served_ms);
-	}
 
 	LIST_EACH(&o->calls, const struct outcome_call, call) {
 		if (!call->answered_ms || call->kind == OUTCOME_OTHERS)
 			continue;
-		if (!call->inbound)
+
+		if (!call->inbound) {
 			add_entry(h, history_reaches(service, call));
-		else if (call->kind != OUTCOME_LOCALHOST)
+		} else if (call->kind != OUTCOME_LOCALHOST) {
 			add_entry(h, history_accepts(service, call->port));
+			add_entry(h, history_had_clients(o->task.s));
+		}
 	}
+}
+
+void history_take_outcomes(struct history *h, const char *service, const struct task_outcomes *o)
+{
+	struct clients *c = clients_of(h, service);
+	LIST_EACH(&o->ports, const struct outcome_port, p)
+		c->served_ms = MAX(c->served_ms, p->served_ms);
+
+	history_remember(h, service, o);
 }
 
 void history_take_open(struct history *h, const char *service, uint16_t answering_port)

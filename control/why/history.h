@@ -17,10 +17,14 @@ struct history {
 };
 void history_fini(struct history *h);
 
-/* Each returns an entry, which the caller frees. service is an id. */
+/* Each returns an entry, which the caller frees. service and task are ids. */
 char *history_accepts(const char *service, uint16_t port);
 char *history_answers(const char *service, uint16_t port);
 char *history_reaches(const char *service, const struct outcome_call *call);
+char *history_had_clients(const char *task);
+
+/* Takes only the entries, between two looks. */
+void history_remember(struct history *h, const char *service, const struct task_outcomes *o);
 
 /* A look takes the outcomes of all tasks and the counters of all services, and ends with history_report. */
 void history_take_outcomes(struct history *h, const char *service, const struct task_outcomes *o);

@@ -59,6 +59,8 @@ struct inquiry {
 	struct why_tasks failed;                     /* These have the present spec. The oldest comes first. */
 	bool keeps_failing;                          /* A finding says that its tasks fail again and again. */
 	bool lookups_fail;                           /* A finding says that name servers fail it. */
+	bool last_client_failed;                     /* A call, lookup or error came with a task's last client. */
+	int64_t failure_ns;                          /* Clients without an alarm have last failed so long ago, or 0. */
 	struct str_list wrong_ports;                 /* Each finding about a wrong port adds "SPLIT:PORT SERVICE". */
 };
 
@@ -282,10 +284,25 @@ bool why_used_to(const struct inquiry *q, char *entry);
 bool why_has_harm(const struct inquiry *q);
 /* Adds the findings that clients fail outside the proxy, or do not reach it. */
 void why_assess_clients(struct inquiry *q);
-/* Adds the service's last successes to out, and says so if an open alert waits for one. */
-void why_tell_success(struct inquiry *q, struct why_answer *out);
+/* Returns whether the service is behind a proxy, or used to answer at a port. */
+bool why_has_clients(const struct inquiry *q);
+/* Returns how long ago a client got any byte, or 0. */
+int64_t why_answer_age(const struct inquiry *q);
+/* Returns the smaller of two ages, of which 0 is unknown. */
+int64_t why_newer(int64_t a_ns, int64_t b_ns);
+
+/* seen.c */
+/* Adds the service's state to out, and says so if an open alert waits for a success. The findings must be complete. */
+void why_tell_state(struct inquiry *q, struct why_answer *out);
+
+/* hidden.c */
+/* Adds a finding if the service was given this address for an outside host, and a subnet hides it. Else returns NULL. */
+struct finding *why_tell_hidden(struct inquiry *q, int severity, const char *address);
+/* Adds a note for each further network of the service that hides such an address. */
+void why_assess_hidden(struct inquiry *q);
 
 /* stalled.c */
+void why_assess_unread(struct inquiry *q);
 void why_assess_stalled(struct inquiry *q);
 
 /* finished.c */

@@ -57,12 +57,34 @@ static void advise_own_server(struct inquiry *q, struct finding *f, const char *
 	why_update(q, f, "--dns-rm %s --dns-add ADDRESS", why_quote(q, server));
 }
 
+static bool fails_for_others(const struct inquiry *q, const struct why_lookups *l)
+{
+	LIST_EACH(&q->facts->lookups, const struct why_lookups, other)
+		if (!streq(other->of.id, l->of.id) && lookups_fail(&other->of) && streq(other->of.server, l->of.server))
+			return true;
+	return false;
+}
+
+static int severity_of(const struct inquiry *q, const struct why_lookups *l)
+{
+	if (why_is_failing(q))
+		return why_severity_by_tasks(q);
+
+	/* A server that works answers SERVFAIL for a domain that is broken. */
+	if (l->of.rcode == RCODE_SERVFAIL && !fails_for_others(q, l) && !why_clients_fail(q))
+		return FINDING_INFO;
+
+	int64_t span_ns = MAX(l->of.failing_ns, 0) - MAX(l->of.failed_ns, 0);
+	int64_t pause_ns = span_ns / (int64_t)(MIN(l->of.failed_in_row, UINT32_MAX) - 1);
+	return why_recurs(l->of.failed_ns, pause_ns) ? why_severity_by_tasks(q) : FINDING_INFO;
+}
+
 static void tell_failing(struct inquiry *q, const struct why_lookups *l)
 {
 	const char *host = why_host(q, l->node.s);
-	struct finding *f = why_add(q, why_severity_by_tasks(q), FOUND_DNS,
-	                            "its lookups of outside hosts fail: name server %.64s %s", l->of.server,
-	                            failure_text(q, l->of.rcode));
+	struct finding *f =
+		why_add(q, severity_of(q, l), FOUND_DNS, "its lookups of outside hosts fail: name server %.64s %s",
+	                l->of.server, failure_text(q, l->of.rcode));
 
 	f->item = xstrdup(l->of.server);
 	finding_evidence(f, "%llu have failed in a row on %s, the last one %s ago",

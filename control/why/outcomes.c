@@ -112,7 +112,7 @@ static bool has_moved_on(const struct task_outcomes *o, const struct outcome_cal
 }
 
 /*
- * A server calls only when a client does, so its silence is no recovery. A called service is checked as it is now. For
+ * A server calls only when a client does, so its silence is no success. A called service is checked as it is now. For
  * other peers, a later client that has caused no failure counts as a success.
  */
 static bool awaits_client(const struct task_outcomes *o, const struct outcome_call *c)
@@ -177,6 +177,11 @@ static bool is_optional(const struct inquiry *q, const struct failure *x)
 	return !used_to_answer && !fails_for_clients(x->of, x->call);
 }
 
+static bool is_needed(const struct inquiry *q, const struct failure *x)
+{
+	return !has_fallen_back(x->of, x->call) && !is_optional(q, x);
+}
+
 /* Returns FINDING_OK if the failure is not worth a finding. */
 static int severity_of(const struct inquiry *q, const struct failure *x, bool failing)
 {
@@ -189,8 +194,9 @@ static int severity_of(const struct inquiry *q, const struct failure *x, bool fa
 	if (!md_task_wanted(x->task))
 		return FINDING_OK;
 
-	bool lasts = awaits_client(x->of, c) || keeps_failing(x->of, c);
-	if (lasts && !has_fallen_back(x->of, c) && !is_optional(q, x))
+	bool recurs = why_recurs(age_of(x), (int64_t)MIN(c->failures.gap_ms, UINT32_MAX) * NS_PER_MS);
+	bool lasts = (recurs && awaits_client(x->of, c)) || keeps_failing(x->of, c);
+	if (lasts && is_needed(q, x))
 		return FINDING_WARNING;
 	return age_of(x) > EARLIER_NS ? FINDING_OK : FINDING_INFO;
 }
@@ -226,6 +232,18 @@ static const char *failure_text(const struct outcome_call *c)
 	return c->requests ? "refused by the proxy with status 403" : texts[c->failure];
 }
 
+static void show_failures(struct inquiry *q, struct finding *f, const struct failure *x)
+{
+	const struct outcome_call *c = x->call;
+	const char *answer = "none was answered";
+	if (c->answered_ms)
+		answer = why_text(q, "the last answer came %s ago", why_span(q, outcome_age_ns(x->of, c->answered_ms)));
+
+	finding_evidence(f, "%s: %llu %s%s of %s, the last one %s ago; %s", failure_text(c),
+	                 (unsigned long long)c->failures.count, c->requests ? "request" : "connection",
+	                 c->failures.count == 1 ? "" : "s", why_task_name(q, x->task), why_span(q, age_of(x)), answer);
+}
+
 /* Adds the finding "it calls PEER, REST", with the failed connections as its evidence. */
 static struct finding *add(struct inquiry *q, const struct failure *x, enum finding_code code, const char *rest)
 {
@@ -233,13 +251,7 @@ static struct finding *add(struct inquiry *q, const struct failure *x, enum find
 	const char *caller = md_pod_name(&q->service->spec.labels) ? "its pod" : "it";
 	const char *verb = x->severity > FINDING_INFO ? "calls" : "has called";
 	struct finding *f = why_add(q, x->severity, code, "%s %s %s, %s", caller, verb, called_text(q, c), rest);
-
-	const char *answer = "none was answered";
-	if (c->answered_ms)
-		answer = why_text(q, "the last answer came %s ago", why_span(q, outcome_age_ns(x->of, c->answered_ms)));
-	finding_evidence(f, "%s: %llu %s%s of %s, the last one %s ago; %s", failure_text(c),
-	                 (unsigned long long)c->failures.count, c->requests ? "request" : "connection",
-	                 c->failures.count == 1 ? "" : "s", why_task_name(q, x->task), why_span(q, age_of(x)), answer);
+	show_failures(q, f, x);
 	return f;
 }
 
@@ -280,7 +292,7 @@ static const struct md_member *member_at(const struct store *s, const char *addr
 	return NULL;
 }
 
-/* The address lasts, so the caller has done nothing wrong. The member's own service has the cause. */
+/* The address lasts, so the caller is not at fault. The member's own service has the cause. */
 static bool tell_member_down(struct inquiry *q, struct failure x)
 {
 	const struct md_member *m = member_at(q->s, x.call->peer);
@@ -322,10 +334,10 @@ static void tell_dropped(struct inquiry *q, const struct failure *x, const struc
 		if (x->severity == FINDING_INFO && has_moved_on(x->of, x->call))
 			return;
 		f = add(q, x, FOUND_CALLEE, "an address that no task has");
-		finding_mend(
-			f, "call services by their names: the addresses of tasks change. A restart makes it look them "
-			   "up again");
-		why_update(q, f, "--force");
+		finding_mend(f, "if the service that had it was removed, take it out of the program's configuration; "
+		                "if it has a new address, the program must look its name up again. Check that before "
+		                "a restart: a program such as nginx does not start while a name is missing");
+		finding_command(f, "meshctl service ls");
 	} else {
 		tell_forbidden(q, x, callee);
 	}
@@ -577,6 +589,13 @@ static void tell(struct inquiry *q, const struct failure *x)
 		return;
 	}
 
+	struct finding *hidden =
+		x->call->kind == OUTCOME_ADDRESS ? why_tell_hidden(q, x->severity, x->call->peer) : NULL;
+	if (hidden) {
+		show_failures(q, hidden, x);
+		return;
+	}
+
 	const struct md_service *callee = NULL;
 	if (x->call->kind == OUTCOME_SERVICE) {
 		callee = store_by_name(q->s, STORE_SERVICE, x->call->peer);
@@ -609,6 +628,9 @@ static void collect(struct inquiry *q, const struct md_task *t, const struct tas
 	bool failing = why_is_failing(q);
 	LIST_EACH(&o->calls, const struct outcome_call, c) {
 		struct failure x = { .task = t, .of = o, .call = c };
+		if (c->failures.count && md_task_wanted(t) && hit_last_client(o, age_of(&x)) && is_needed(q, &x))
+			q->last_client_failed = true;
+
 		x.severity = severity_of(q, &x, failing);
 		if (x.severity == FINDING_OK)
 			continue;

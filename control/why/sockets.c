@@ -6,6 +6,7 @@
 #include "control/model/labels/pod.h"
 #include "control/model/labels/publish.h"
 #include "control/model/objects/service.h"
+#include "control/why/history.h"
 #include "control/why/inquiry.h"
 #include "dataplane/state/listener.h"
 #include "dataplane/state/substitutes.h"
@@ -239,7 +240,7 @@ static bool has_had_clients(const struct inquiry *q, const struct md_task *t)
 	LIST_EACH(&q->facts->outcomes, const struct why_outcomes, o)
 		if (why_outcomes_task(q, o) == t && why_last_client_ms(&o->of))
 			return true;
-	return false;
+	return why_used_to(q, history_had_clients(t->meta.id));
 }
 
 static bool has_refused_clients(const struct inquiry *q, int64_t within_ns)

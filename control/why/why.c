@@ -11,12 +11,16 @@
 #include "control/why/file_lines.h"
 #include "control/why/inquiry.h"
 
-#define T why_success
-static SCHEMA(SF(1, STR, "service", service, 0),
-              SF(2, I64, "requests", requests_ns, 0),
-              SF(3, I64, "clients", clients_ns, 0),
-              SF(4, I64, "work", work_ns, 0),
- SF(5, BOOL, "has_clients", has_clients, 0));
+static const char *const states[] = { "", "serving", "failing", "unknown" };
+static const struct sch_enum state_names = { states, STATE_MAX };
+
+#define T why_service
+static SCHEMA(SF(1, STR, "Name", name, SCH_ALWAYS),
+              SF_ENUM(2, "State", state, &state_names, SCH_ALWAYS),
+              SF(3, STR, "Reason", reason, SCH_ALWAYS),
+              SF(4, I64, "SuccessAgeNanoseconds", success_ns, 0),
+              SF(5, I64, "work", work_ns, SCH_INTERNAL),
+              SF(6, BOOL, "has_clients", has_clients, SCH_INTERNAL));
 #undef T
 
 #define T why_answer
@@ -31,12 +35,15 @@ SCHEMA(SF_ENUM(1, "Kind", kind, &why_kind_names, SCH_ALWAYS),
        SF(9, STRS, "Untried", untried, SCH_ALWAYS),
        SF(10, STRS, "Unknown", unknown, SCH_ALWAYS),
        SF(11, STRS, "undecided", undecided, SCH_INTERNAL),
-       SF_LIST(12, "successes", successes, why_success, SCH_INTERNAL));
+       SF_LIST(12, "Services", services, why_service, SCH_ALWAYS),
+       SF_ENUM(13, "State", state, &state_names, 0),
+       SF(14, STR, "Reason", reason, 0));
 #undef T
 
 static bool is_about_a_call(const struct finding *f)
 {
-	return FINDING_IS(f, FOUND_NETWORK, FOUND_NAME, FOUND_INTERNAL, FOUND_CALLEE, FOUND_POLICY);
+	return FINDING_IS(f, FOUND_NETWORK, FOUND_NAME, FOUND_INTERNAL, FOUND_CALLEE, FOUND_POLICY) ||
+	       (f->code == FOUND_SUBNET && f->kind == WHY_SERVICE);
 }
 
 /* Copies the findings of one severity to out, and returns their number. */
@@ -193,7 +200,7 @@ static const char *condition_of(const struct inquiry *q)
 	                                                                           : "crash loop";
 }
 
-static void tell_state(struct inquiry *q)
+static void tell_condition(struct inquiry *q)
 {
 	const char *condition = condition_of(q);
 
@@ -244,8 +251,9 @@ static void assess_service(struct inquiry *q)
 	assess_count(q);
 	assess_withheld(q);
 	why_assess_errors(q);
-	why_assess_stalled(q);
 	why_assess_clients(q);
+	why_assess_unread(q);
+	why_assess_stalled(q);
 	why_assess_anonymous(q); /* This comes last, because it explains no other fault. */
 }
 
@@ -306,8 +314,7 @@ static void take_findings(struct why_answer *out, struct why_answer *from, int m
 		}
 }
 
-/* Returns whether the service is well. */
-static bool add_service(struct inquiry *all, const struct why_subject *subject, const struct md_service *v)
+static void add_service(struct inquiry *all, const struct why_subject *subject, const struct md_service *v)
 {
 	const struct md_task *only = subject->kind == WHY_TASK ? store_get(all->s, STORE_TASK, subject->id) : NULL;
 	bool single = subject->kind == WHY_TASK || streq(subject->id, v->meta.id);
@@ -328,8 +335,9 @@ static bool add_service(struct inquiry *all, const struct why_subject *subject, 
 	}
 	why_blame_nodes(&q);
 	why_mark_unsettled(&q, all->out);
-	why_tell_success(&q, all->out);
-	tell_state(&q);
+	if (!only && subject->kind != WHY_NODE)
+		why_tell_state(&q, all->out);
+	tell_condition(&q);
 	sort_findings(&one);
 
 	if (single && (!only || md_task_wanted(only)))
@@ -349,17 +357,44 @@ static bool add_service(struct inquiry *all, const struct why_subject *subject, 
 	why_tell_refusals(&q, all->out);
 	take_findings(all->out, &one, with_notes ? FINDING_INFO : FINDING_WARNING);
 	why_take_proposals(all, &q);
-	return one.well;
 }
 
-static char *summary_of_subject(const struct why_subject *subject, size_t services, size_t well)
+static char *summary_of_subject(const struct why_answer *a)
 {
 	/* A service, task or node that still exists has got a summary of its own. */
-	if (subject->kind != WHY_CLUSTER && subject->kind != WHY_STACK)
+	if (a->kind != WHY_CLUSTER && a->kind != WHY_STACK)
 		return xstrdup("it was removed just now");
-	if (!services)
+	if (!a->services.n)
 		return xstrdup("there are no services");
-	return xasprintf("%zu of %zu services are well", well, services);
+
+	size_t n[STATE_MAX] = { 0 };
+	LIST_EACH(&a->services, const struct why_service, v)
+		n[v->state]++;
+	return xasprintf("%zu of %zu services serving, %zu failing, %zu unknown", n[STATE_SERVING], a->services.n,
+	                 n[STATE_FAILING], n[STATE_UNKNOWN]);
+}
+
+static const struct why_service *first_with(const struct why_answer *a, enum why_state state)
+{
+	LIST_EACH(&a->services, const struct why_service, v)
+		if (v->state == state)
+			return v;
+	return NULL;
+}
+
+/* The services of a split answer the clients of its owner, which comes first. */
+static void take_state(struct why_answer *a)
+{
+	const struct why_service *v = first_with(a, STATE_FAILING);
+	if (!v)
+		v = first_with(a, STATE_SERVING);
+	if (!v)
+		v = first_with(a, STATE_UNKNOWN);
+	if (!v)
+		return;
+
+	a->state = v->state;
+	a->reason = streq(v->name, a->name) ? xstrdup(v->reason) : xasprintf("%s: %s", v->name, v->reason);
 }
 
 void why_assess(const struct store *s, const struct why_subject *subject, const struct why_facts *facts,
@@ -379,23 +414,19 @@ void why_assess(const struct store *s, const struct why_subject *subject, const 
 	if (subject->kind == WHY_CLUSTER && !subject->only_services)
 		why_assess_cluster(&q, subject->brief ? doctor : NULL);
 
-	size_t count = 0;
-	size_t well = 0;
 	for (size_t i = 0; i < subject->services.n; i++) {
 		const struct md_service *v = store_get(s, STORE_SERVICE, subject->services.v[i]);
-		if (!v)
-			continue;
-
-		count++;
-		if (add_service(&q, subject, v))
-			well++;
+		if (v)
+			add_service(&q, subject, v);
 	}
 
 	FINDERS_EACH(f, of_subject)
 		f->findings->of_subject(&q, subject);
 	why_tell_drop_totals(&q, subject);
 	if (!out->summary)
-		out->summary = summary_of_subject(subject, count, well);
+		out->summary = summary_of_subject(out);
+	if (subject->kind == WHY_SERVICE)
+		take_state(out);
 
 	why_trace_roots(&out->findings);
 	why_date_findings(s, &out->findings);

@@ -10,14 +10,16 @@
 #include "control/findings/finding.h"
 #include "control/manager/store/store.h"
 #include "control/why/facts.h"
+#include "control/why/state.h"
 
-/* A service has last been seen to succeed so long ago. An age is 0 if it has not. */
-struct why_success {
-	char *service;       /* This is its name. */
-	bool has_clients;    /* It is behind a proxy, or used to answer at a port. */
-	int64_t requests_ns; /* A request through a proxy has not failed. */
-	int64_t clients_ns;  /* Any client was answered. */
-	int64_t work_ns;     /* A client or one of its own calls was answered, and it has logged no error since. */
+/* What the list of state.h answers for one service. */
+struct why_service {
+	char *name;
+	enum why_state state;
+	char *reason;
+	int64_t success_ns; /* This is the age of its last success if it is serving, and otherwise 0. */
+	bool has_clients;   /* It is behind a proxy, or used to answer at a port. */
+	int64_t work_ns; /* It has served or one of its calls was answered so long ago, with no logged error since. */
 };
 
 struct why_answer {
@@ -25,13 +27,15 @@ struct why_answer {
 	char *name, *id;
 	bool well; /* No finding is a warning or an error. */
 	char *summary;
+	enum why_state state; /* Only an answer about a service has a state and a reason. */
+	char *reason;
 	struct findings findings; /* The worst comes first. */
 	struct str_list traffic;
 	struct str_list checked, untried;
 	struct str_list unknown; /* No question can try these things. */
 	/* These subjects (finding_subject) may have a trouble that does not show now, as a job that runs again may. */
 	struct str_list undecided;
-	SCH_LIST(struct why_success) successes;
+	SCH_LIST(struct why_service) services;
 };
 extern const struct schema why_answer_schema;
 
@@ -62,6 +66,9 @@ void why_choose_callees(const struct store *s, const struct why_facts *facts, st
 /* The answer about a node or the cluster takes over the doctor's findings about it. doctor may be NULL. */
 void why_assess(const struct store *s, const struct why_subject *subject, const struct why_facts *facts,
                 const struct findings *doctor, int64_t now, struct why_answer *out);
+
+/* Returns whether findings with this code are about the calls that a program makes, or the errors that it logs. */
+bool why_is_about_work(enum finding_code code);
 
 /* Returns whether this finding of the doctor belongs in an answer about the cluster, and only the doctor can make it. */
 bool why_needs_doctor(const struct finding *f);

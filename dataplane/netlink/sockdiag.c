@@ -40,6 +40,7 @@ static void ip_from(struct ip_addr *out, int family, const __be32 raw[4])
 	memcpy(out->b + 12, raw, 4);
 }
 
+#define RECEIVED_AT 128  /* tcpi_bytes_received of linux/tcp.h */
 #define MIN_RTT_AT 148   /* tcpi_min_rtt of linux/tcp.h; glibc's struct tcp_info ends before it */
 #define DATA_SEGS_AT 152 /* tcpi_data_segs_in, then tcpi_data_segs_out */
 #define ANSWER_MS 10000  /* who has got nothing for so long sends without waiting for answers, such as a log */
@@ -75,6 +76,8 @@ static void push(struct sd_socks *out, uint8_t protocol, const struct nlmsghdr *
 		s.asked = m->idiag_rqueue ||
 		          (info.tcpi_last_data_recv < info.tcpi_last_data_sent && info.tcpi_last_data_sent < ANSWER_MS);
 		s.unsent_ms = info.tcpi_last_data_sent;
+		if (RTA_PAYLOAD(a) >= RECEIVED_AT + sizeof(s.received))
+			memcpy(&s.received, (const char *)RTA_DATA(a) + RECEIVED_AT, sizeof(s.received));
 		uint32_t segs[2] = { 0 };
 		if (RTA_PAYLOAD(a) >= DATA_SEGS_AT + sizeof(segs))
 			memcpy(segs, (const char *)RTA_DATA(a) + DATA_SEGS_AT, sizeof(segs));

@@ -19,7 +19,7 @@ struct sd_sock {
 	struct ip_addr local, peer; /* a v6 wildcard is all zero, a v4 one ::ffff:0.0.0.0 */
 	uint32_t inode;             /* 0: the kernel's own */
 	uint32_t unacked;           /* of a TCP connection: bytes that its peer has not acknowledged, and the FIN */
-	uint32_t queued;            /* of a TCP listener: connections that wait to be accepted */
+	uint32_t queued;            /* unread bytes; of a TCP listener: connections that wait to be accepted */
 	uint32_t unsent_ms;         /* of sd_dump_open: since it last sent data, or began */
 	uint8_t retransmits;        /* timeouts since its peer last answered */
 	bool asked;                 /* of sd_dump_open: something has come lately, and nothing was sent since */
@@ -27,6 +27,7 @@ struct sd_sock {
 	bool has_sent;              /* of sd_dump_open: any data has left */
 	uint32_t quiet_ms;          /* of sd_dump_open: since data last came or left */
 	uint32_t rtt_us;            /* of sd_dump_open: the shortest round trip; 0: none was measured */
+	uint64_t received;          /* of sd_dump_open: all bytes that have come */
 	uint64_t cgroup;            /* the id of the cgroup v2 in which it was made; 0: the kernel does not tell */
 	uint8_t family;
 	uint8_t id[48]; /* struct inet_diag_sockid: names it to the kernel */

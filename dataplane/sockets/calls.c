@@ -15,8 +15,7 @@
 	(1u << TCP_ESTABLISHED | 1u << TCP_FIN_WAIT1 | 1u << TCP_FIN_WAIT2 | 1u << TCP_TIME_WAIT |                     \
 	 1u << TCP_CLOSE_WAIT | 1u << TCP_LAST_ACK | 1u << TCP_CLOSING)
 
-/* Opens sock_diag in the network namespace of pid. MESH_E_UNSUPPORTED: that is the one of the calling thread. */
-static int open_in(pid_t pid)
+int dp_open_sockets_of(pid_t pid)
 {
 	CLEAN_CLOSE int ns = netns_open(pid, NULL);
 	if (ns < 0 || netns_is_current(ns))
@@ -42,7 +41,7 @@ static int list_listeners(int fd, struct dp_listen_sockets *out)
 
 int dp_listening(pid_t pid, struct dp_listen_sockets *out)
 {
-	CLEAN_CLOSE int fd = open_in(pid);
+	CLEAN_CLOSE int fd = dp_open_sockets_of(pid);
 	return list_listeners(fd, out);
 }
 
@@ -76,7 +75,7 @@ int dp_dial(pid_t pid, int protocol, uint16_t port, struct dp_listen_sockets *ot
 {
 	struct dp_listen_sockets all = { 0 };
 	struct ip_addr best = { 0 };
-	CLEAN_CLOSE int fd = open_in(pid);
+	CLEAN_CLOSE int fd = dp_open_sockets_of(pid);
 	if (fd == MESH_E_UNSUPPORTED) /* the container is on the host's network */
 		fd = sd_open(NULL);
 	int rc = list_listeners(fd, &all);
@@ -99,7 +98,7 @@ int dp_dial(pid_t pid, int protocol, uint16_t port, struct dp_listen_sockets *ot
 int dp_calls(pid_t pid, struct dp_calls *out)
 {
 	struct sd_socks listening = { 0 }, socks = { 0 };
-	CLEAN_CLOSE int fd = open_in(pid);
+	CLEAN_CLOSE int fd = dp_open_sockets_of(pid);
 	if (fd == MESH_E_UNSUPPORTED)
 		return 0;
 	int rc = fd < 0 ? fd : sd_listening(fd, &listening);

@@ -4,5 +4,7 @@
 
 #include "dataplane/netlink/sockdiag.h"
 
+/* Opens sock_diag in the network namespace of pid. MESH_E_UNSUPPORTED: that is the one of the calling thread. */
+[[nodiscard]] int dp_open_sockets_of(pid_t pid);
 /* As sd_listening, without those of the resolver, of mesh-proxy and of the doctor. */
 [[nodiscard]] int dp_program_listening(int fd, struct sd_socks *out);

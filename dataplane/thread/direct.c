@@ -4,6 +4,7 @@
 #include <net/if.h>
 #include <stdio.h>
 
+#include "dataplane/report/asked.h"
 #include "dataplane/drivers/pins.h"
 #include "dataplane/netlink/legacy.h"
 #include "dataplane/netlink/netns.h"
@@ -104,6 +105,11 @@ static void add_name(void *names, const char *name, const struct ip_addr *, uint
 void dp_asked_names(struct dp *d, const service_id *service, const struct ip_addr *addr, struct str_list *out)
 {
 	dns_each_asked(d->parts.dns, service, addr, add_name, out);
+}
+
+void dp_asked_each(struct dp *d, const service_id *service, dp_asked_fn fn, void *arg)
+{
+	dns_each_asked(d->parts.dns, service, NULL, fn, arg);
 }
 
 struct given {

@@ -213,8 +213,8 @@ def test_the_diagnosis_of_a_service_that_is_well_is_folded(s: Scene) -> None:
 
     s.lab.create("--name", "calm", IMAGE)
     page.go("#/services/calm")
-    page.sees("1 of 1 tasks run", ".finding.ok")
-    assert [line.split(":")[0] for line in shown()] == ["1 of 1 tasks run", "checked", "Details"]
+    page.sees("1 of 1 tasks run; unknown: no success was seen", ".finding.idle")
+    assert [line.split(":")[0] for line in shown()] == ["1 of 1 tasks run; unknown", "checked", "Details"]
     page.click("Details", "summary")
     page.until(lambda: any("no port is published" in line for line in shown()), "the rest")
 

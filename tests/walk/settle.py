@@ -28,7 +28,9 @@ class State:
 
     @property
     def says_well(self) -> bool:
-        return not self.warnings and self.verdict.status == int(bool(self.verdict.warnings))
+        warned = {f["Name"] for f in self.verdict.warnings}
+        failing = {name for name, state in self.verdict.states.items() if state == "failing"}
+        return not self.warnings and failing <= warned and self.verdict.status == int(bool(self.verdict.warnings))
 
     @property
     def well(self) -> bool:

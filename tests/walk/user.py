@@ -38,6 +38,7 @@ class Verdict:
     warnings: list[Any]
     notes: list[Any]
     doubts_requests: bool
+    states: dict[str, str]  # serving, failing or unknown, by the name of the service
 
     def __str__(self) -> str:
         return "; ".join(map(finding_line, self.warnings)) or f"status {self.status}"
@@ -102,4 +103,5 @@ class User:
         answer = json.loads(typed.output) if typed.output.startswith("{") else {}
         findings = answer.get("Findings", [])
         return Verdict(typed.status, [f for f in findings if f["Severity"] != "info"], [f for f in findings if f["Severity"] == "info"],
-                       any("whether requests to it succeed" in line for line in answer.get("Unknown", [])))
+                       any("whether requests to it succeed" in line for line in answer.get("Unknown", [])),
+                       {s["Name"]: s["State"] for s in answer.get("Services", [])})

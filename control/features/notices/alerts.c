@@ -218,13 +218,6 @@ static const char *departure_of(const struct round *r, const struct md_alert *a)
 	return replicated && !md_service_wanted(v) && !v->scale ? "the service was scaled to 0" : NULL;
 }
 
-/* Such a finding needs clients or work, so it is also missing after a restart, and while nobody comes. */
-static bool needs_work(enum finding_code code)
-{
-	const struct finding f = { .code = code };
-	return FINDING_IS(&f, FOUND_LOG, FOUND_CALLEE, FOUND_OUTSIDE, FOUND_LOCALHOST, FOUND_NAME, FOUND_POLICY);
-}
-
 /* Returns the age of the success that ends the alert, 0 without one, or -1 if a check that passes is that success. */
 static int64_t success_age(const struct round *r, const struct md_alert *a)
 {
@@ -233,15 +226,15 @@ static int64_t success_age(const struct round *r, const struct md_alert *a)
 	if (!starts_with(a->subject, "service "))
 		return -1;
 
-	LIST_EACH(&r->answer->successes, const struct why_success, s) {
-		if (!streq(s->service, a->subject + strlen("service ")))
+	LIST_EACH(&r->answer->services, const struct why_service, s) {
+		if (!streq(s->name, a->subject + strlen("service ")))
 			continue;
 
-		if (code == FOUND_REQUESTS)
-			return s->requests_ns;
-		if (needs_work(code))
+		/* These findings need clients or work, so they are also missing after a restart, and while nobody comes. */
+		if (why_is_about_work(code))
 			return s->work_ns;
-		return code == FOUND_CLIENTS || (about_tasks && s->has_clients) ? s->clients_ns : -1;
+		bool about_clients = code == FOUND_CLIENTS || code == FOUND_REQUESTS;
+		return about_clients || (about_tasks && s->has_clients) ? s->success_ns : -1;
 	}
 	return 0;
 }

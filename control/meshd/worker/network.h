@@ -3,6 +3,7 @@
 #pragma once
 
 #include "control/meshd/node/meshd.h"
+#include "dataplane/report/asked.h"
 
 /* It also opens the features' parts. */
 struct network *network_new(struct meshd *m);
@@ -20,6 +21,8 @@ void network_alone(struct network *n);
 void network_free(struct network *n, void (*cb)(void *arg), void *arg);
 /* Without a network: removes what an earlier daemon's has in the kernel. Blocks. */
 [[nodiscard]] int network_purge(struct meshd *m, struct mesh_err *err);
+/* As dp_asked_each. Without a data plane it visits nothing. */
+void network_asked_each(struct network *n, const service_id *service, dp_asked_fn fn, void *arg);
 /* Changes from the manager. Takes delta. */
 void network_submit(struct network *n, struct dp_delta *delta);
 /* As dp_set_leaderless, and for the features' parts. */

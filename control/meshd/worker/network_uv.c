@@ -855,6 +855,12 @@ void network_asked_names(struct network *n, const service_id *service, const str
 		dp_asked_names(n->dp, service, addr, out);
 }
 
+void network_asked_each(struct network *n, const service_id *service, dp_asked_fn fn, void *arg)
+{
+	if (n->open)
+		dp_asked_each(n->dp, service, fn, arg);
+}
+
 bool network_refusals(struct network *n, int64_t since, struct refusals_window *out)
 {
 	if (n->open)

@@ -44,6 +44,7 @@ static void save(struct seen_before *s, const char *path)
 
 struct look {
 	struct history *history;
+	void (*take)(struct history *h, const char *service, const struct task_outcomes *o);
 	struct map outcomes; /* This maps a task id to its struct task_outcomes. */
 };
 
@@ -52,8 +53,17 @@ static bool take_task(void *arg, const struct agent_container *c)
 	struct look *l = arg;
 	const struct task_outcomes *o = map_get(&l->outcomes, c->task->meta.id);
 	if (o && !ID_EMPTY(c->task->service))
-		history_take_outcomes(l->history, c->task->service.s, o);
+		l->take(l->history, c->task->service.s, o);
 	return true;
+}
+
+static void take_tasks(struct meshd *m, const struct node_outcomes *outcomes, struct look *l)
+{
+	LIST_EACH(&outcomes->tasks, struct task_outcomes, t)
+		map_put(&l->outcomes, t->task.s, t);
+	if (m->agent)
+		agent_each_container(m->agent, true, take_task, l);
+	map_fini(&l->outcomes);
 }
 
 /* A service has a counter on each of its networks. */
@@ -76,20 +86,26 @@ void seen_take_open(struct meshd *m, const service_id *service, const uint16_t a
 		history_take_open(&m->seen->history, service->s, answering[i]);
 }
 
+void seen_remember(struct meshd *m, const struct node_outcomes *outcomes)
+{
+	CLEAN_FREE char *path = xasprintf("%s/" FILE_NAME, m->opt->state);
+	struct look l = { .history = &m->seen->history, .take = history_remember };
+
+	load(m->seen, path);
+	take_tasks(m, outcomes, &l);
+	l.history->looks++;
+	save(m->seen, path);
+}
+
 void seen_report(struct meshd *m, const struct node_outcomes *outcomes, const struct dp_stats *stats,
                  struct why_record *out)
 {
 	CLEAN_FREE char *path = xasprintf("%s/" FILE_NAME, m->opt->state);
-	struct look l = { .history = &m->seen->history };
+	struct look l = { .history = &m->seen->history, .take = history_take_outcomes };
 	uint64_t now_ms = (uint64_t)(clock_mono_ns() / NS_PER_MS);
 
 	load(m->seen, path);
-	LIST_EACH(&outcomes->tasks, struct task_outcomes, t)
-		map_put(&l.outcomes, t->task.s, t);
-	if (m->agent)
-		agent_each_container(m->agent, true, take_task, &l);
-	map_fini(&l.outcomes);
-
+	take_tasks(m, outcomes, &l);
 	take_refusals(l.history, stats, now_ms);
 	history_report(l.history, now_ms, out);
 	save(m->seen, path);

@@ -26,6 +26,8 @@ void seen_free(struct seen_before *s);
 
 /* Takes the ports at which a task of the service has answered on connections that are still open. */
 void seen_take_open(struct meshd *m, const service_id *service, const uint16_t answering[DP_ANSWERING_MAX]);
+/* Records what the tasks have done so far, so that a restart of the daemon does not lose it. */
+void seen_remember(struct meshd *m, const struct node_outcomes *outcomes);
 /* Takes a look at the node's counts, and fills the clients and the history of out. */
 void seen_report(struct meshd *m, const struct node_outcomes *outcomes, const struct dp_stats *stats,
                  struct why_record *out);

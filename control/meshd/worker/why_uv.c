@@ -54,6 +54,52 @@ struct why_probe {
 
 /* ---- the end ---- */
 
+struct resolved_search {
+	const struct agent_container *container;
+	struct why_record *out;
+};
+
+static bool is_in_own_subnet(const struct md_task *t, const struct ip_addr *addr)
+{
+	LIST_EACH(&t->attachments, const struct md_attachment, at)
+		for (size_t i = 0; i < at->addresses.n; i++)
+			if (ip_addr_in_subnet(addr, at->addresses.v[i]))
+				return true;
+	return false;
+}
+
+/* Only the manager knows all subnets, and those of other networks are private. */
+static void add_resolved(void *arg, const char *name, const struct ip_addr *addr, uint32_t)
+{
+	const struct resolved_search *search = arg;
+	const struct md_task *t = search->container->task;
+	char text[IP_ADDR_TEXT_MAX];
+	if (search->out->resolved.n == WHY_RESOLVED_MAX || !(ip_addr_is_private(addr) || is_in_own_subnet(t, addr)))
+		return;
+
+	*LIST_ADD(&search->out->resolved) =
+		(struct why_resolved){ t->service, xstrdup(name), xstrdup(ip_addr_format(addr, text)) };
+}
+
+static void send_resolved(struct why_probe *l)
+{
+	CLEAN_MAP struct map sent = { 0 };
+
+	for (size_t i = 0; i < l->tasks.len && l->m->agent; i++) {
+		const struct seen *s = l->tasks.data[i];
+		struct agent_container c;
+		if (!s->in_full || map_has(&sent, s->service.s) ||
+		    agent_find_container(l->m->agent, s->facts.id.s, &c, NULL))
+			continue;
+		map_put(&sent, s->service.s, NULL);
+
+		SCH_LOCAL(why_record, r);
+		network_asked_each(l->m->network, &s->service, add_resolved, &(struct resolved_search){ &c, &r });
+		if (r.resolved.n)
+			rpc_send(l->call, &r);
+	}
+}
+
 /* A task that was not asked for counts if something fails in it. Managers read the names from own. */
 static void send_outcomes(struct why_probe *l, const struct dp_stats *stats)
 {
@@ -65,7 +111,9 @@ static void send_outcomes(struct why_probe *l, const struct dp_stats *stats)
 	for (size_t i = 0; i < l->tasks.len; i++)
 		seen_take_open(l->m, &l->tasks.data[i]->service, l->tasks.data[i]->answering);
 	seen_report(l->m, &all, stats, &seen);
+	outcomes_get_unread(l->m, &seen);
 	rpc_send(l->call, &seen);
+	send_resolved(l);
 	for (size_t i = 0; i < l->tasks.len; i++) {
 		map_put(&asked, l->tasks.data[i]->facts.id.s, NULL);
 		str_set(&l->tasks.data[i]->facts.uncounted, all.error);

@@ -44,6 +44,10 @@ def alarms(lab: Lab, name: str) -> dict[str, Any]:
     return {f["Cause"]: f for f in lab.get(1, f"/_mesh/why?watch=0&name={name}")["Findings"] if f["Severity"] != "info"}
 
 
+def state_of(lab: Lab, name: str) -> str:
+    return str(lab.get(1, f"/_mesh/why?watch=0&name={name}")["State"])
+
+
 def visit(lab: Lab, url: str) -> bool:
     return bool(lab.curl(url, rc=None, m=0.5).returncode == 0)
 
@@ -58,9 +62,10 @@ def test_a_port_that_stops_answering_is_an_error_until_it_answers(lab: Lab, k: i
     set_mode(lab, "api", mode)
     found = wait_for(lambda: not visit(lab, url) and alarms(lab, "api").get("clients"), 30, "the finding")
     assert found["Severity"] == "error" and f"api.1 on n{k} accepts them at port 8000, and does not answer" in found["Text"]
+    assert state_of(lab, "api") == "failing"
 
     set_mode(lab, "api", "well")
-    wait_for(lambda: visit(lab, url) and not alarms(lab, "api"), what="an answer to end it")
+    wait_for(lambda: visit(lab, url) and not alarms(lab, "api") and state_of(lab, "api") == "serving", what="an answer to end it")
 
 
 @pytest.mark.parametrize("lab", ["mixed"], indirect=True)
@@ -121,7 +126,7 @@ def test_a_node_remembers_what_was_open_and_what_answered(fresh_lab: Make) -> No
     l.verb("start", 1)
     wait_for(lambda: "door_firewall" in alarms(l, "shop"), what="the closed door")
     said = l.meshctl(1, "why", "--no-connect", rc=1).stdout
-    assert "1 of 2 services are well" in said and "table inet closed, chain input drops them" in said, said
+    assert " 1 failing, " in said and "table inet closed, chain input drops them" in said, said
 
     set_mode(l, "api", "hang")
     wait_for(lambda: not visit(l, url) and "clients" in alarms(l, "api"), 30, "the hang")

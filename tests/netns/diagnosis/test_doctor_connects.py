@@ -91,9 +91,9 @@ def test_connections_leave_no_trace_in_a_policy(site: Site) -> None:
 
 def test_why_says_what_it_has_checked(site: Site) -> None:
     out = site.n1.meshctl("why", "b").stdout
-    assert "; nothing is wrong\n" in out and "published port 8002/tcp: 6 connections" in out and "on network net: 2 connections" in out, out
+    assert re.search(r"tasks run; (serving|unknown): ", out) and "published port 8002/tcp: 6 connections" in out and "on network net: 2 connections" in out, out
     assert site.why("a")["Untried"] == ["ports other than TCP: a packet would be a request to the program"]
-    assert "nothing is wrong" not in site.n1.meshctl("why", "--no-connect", "b").stdout
+    assert "\nuntried  ports and names" in site.n1.meshctl("why", "--no-connect", "b").stdout
 
 
 @pytest.mark.long

@@ -112,15 +112,11 @@ def test_advice_gives_a_task_with_its_own_route_a_way_out(one: Any) -> None:
     wait_well(one, "app", "sleep")
 
 
-def test_advice_makes_a_caller_look_up_again(one: Any, tmp_path: Path) -> None:
+def test_no_restart_is_advised_for_an_address_that_no_task_has(one: Any) -> None:
     networks(one)
     db, = one.create("--name", "db", "--network", "back", IMAGE)
-    (tmp_path / "address").write_text(address_of(db).rpartition(".")[0] + ".200")
-    start(one, "app", f"--network back --mount type=bind,src={tmp_path},dst=/d " + until_answered("$(cat /d/address)"))
-    advised(one, "app", "callee", "--force")
-    (tmp_path / "address").write_text(address_of(db))
-    obey(one, "app", "callee", "--force")
-    wait_well(one, "app", "sleep")
+    start(one, "app", "--network back " + until_answered(address_of(db).rpartition(".")[0] + ".200"))
+    assert advised(one, "app", "callee") == ["meshctl service ls"]
 
 
 @pytest.mark.parametrize("plane", ["nft", "ebpf"])

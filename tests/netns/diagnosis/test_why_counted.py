@@ -139,10 +139,10 @@ def on_terminal(lab: Lab, *argv: str, status: int = 0) -> list[str]:
 def test_a_service_that_is_well_takes_few_lines(lab: Lab) -> None:
     lab.create("--name", "calm", "-p", "8090:8000", IMAGE)
     lab.wait_published(8090)
-    wait_for(lambda: "; nothing is wrong" in lab.meshctl(1, "why", "calm", rc=None).stdout, 30, "all checks to pass")
+    wait_for(lambda: "; serving: " in (said := lab.meshctl(1, "why", "calm", rc=None).stdout) and "untried" not in said, 30, "all checks to pass")
 
     summary, evidence, unknown, flag = on_terminal(lab, "calm")
-    assert summary == "service calm: 1 of 1 tasks run; nothing is wrong" and flag == ADD_ALL
+    assert summary.startswith("service calm: 1 of 1 tasks run; serving: a client got an answer ") and flag == ADD_ALL
     assert evidence.startswith("checked  published port 8090/tcp: ")
     assert unknown.startswith("unknown  whether requests to it succeed: ")
     assert on_terminal(lab, "calm.1")[2:] == [unknown, ADD_ALL]
@@ -164,6 +164,6 @@ def test_a_stack_that_is_well_fits_a_screen(lab: Lab, tmp_path: Path) -> None:
 
     brief = on_terminal(lab, "--no-connect", "many")
     assert len(brief) <= 22 and max(map(len, brief)) <= 80, brief
-    assert brief[0] == "stack many: 30 of 30 services are well" and brief[-1] == ADD_ALL
+    assert brief[0] == "stack many: 0 of 30 services serving, 0 failing, 30 unknown" and brief[-1] == ADD_ALL
     assert all(sum(f"many_s{i}: not published" in line for line in lines) == 1
                for lines in (on_terminal(lab, "--no-connect", "--all", "many"), why(lab, "many").splitlines()) for i in range(30))

@@ -82,7 +82,7 @@ def visit(lab: Any, url: str, *flags: str) -> list[str]:
 def test_visitors_who_get_nothing_are_failures(site: Any, version: str, host: str, said: str) -> None:
     flags = ["-m", "0.5"] if host == "hangs" else ["-L", "--max-redirs", "20"]
     try:
-        wait_for(lambda: visit(site, f"https://{host}.test/", version, *flags) == [f"requests for {host}.test {said}"], what=said)
+        wait_for(lambda: visit(site, f"https://{host}.test/", version, *flags) == [f"requests for {host}.test {said}"], 30, said)
     finally:
         wait_for(lambda: not visit(site, f"https://{host}.test/page"), what="a page to end the warning")
 

@@ -46,7 +46,7 @@ def order(w: World, step: Step) -> None:
 
 
 def outage(w: World, step: Step) -> None:
-    """All tasks get the order. Property 3: for as long as no client is answered, `why` ends with 1, and that is posted."""
+    """All tasks get the order. Property 3: for as long as no client is answered, `why` ends with 1, does not say serving, and that is posted."""
     stack = w.project(step).stack
     services = stack.member_services if step.service in stack.member_services else [step.service]
     w.harm(stack, services)
@@ -72,9 +72,11 @@ def outage(w: World, step: Step) -> None:
                 w.report("truth", f"clients of {name} get errors, and `why` neither warns nor says that it has seen no success", stack.name)
 
         while is_seen and fails_since(w.site.now() - 15) and not posted_about(w, stack, began):
-            warned = warned or any(f["Name"].startswith(stack.name) for f in w.warnings(w.user.why()))
+            verdict = w.user.why()
+            all_serve = all(verdict.states.get(f"{stack.name}_{service}") == "serving" for service in services)
+            warned = warned or (not all_serve and any(f["Name"].startswith(stack.name) for f in w.warnings(verdict)))
             if not warned and w.site.now() > began + NOTICED_WITHIN_S:
-                w.report("truth", f"clients of {stack.name}_{step.service} have failed for {NOTICED_WITHIN_S} s, and `why` warns of nothing", stack.name)
+                w.report("truth", f"clients of {stack.name}_{step.service} have failed for {NOTICED_WITHIN_S} s, and `why` warns of nothing or calls it serving", stack.name)
                 break
             if w.site.now() > began + POSTED_WITHIN_S:
                 w.report("truth", f"clients of {stack.name}_{step.service} have failed for {POSTED_WITHIN_S} s, and nothing was posted", stack.name)

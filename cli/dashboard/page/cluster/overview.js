@@ -67,12 +67,13 @@ function totals() {
 	const sum = (/** @type {'CPU' | 'CPUs' | 'Memory' | 'MemoryTotal'} */ name) => used.reduce((total, n) => total + n[name], 0);
 	const managers = nodes.filter(n => n.ManagerStatus), reachable = managers.filter(n => n.ManagerStatus?.Reachability === 'reachable');
 	const unwell = services.filter(s => ['error', 'warning'].includes(serviceState(s)[0])).length;
+	const serving = services.filter(s => cluster.states.get(s.Spec.Name) === 'serving').length;
 	/** @param {string} label @param {number} part @param {number} whole @param {string} text */
 	const load = (label, part, whole, text) => tile(label, whole ? [percent(part / whole), h('small', null, text)] : '–', bar(label, part / (whole || 1)));
 	return h('div.tiles', null,
 		tile('Nodes', [nodes.filter(n => n.Status.State === 'ready').length, h('small', null, `of ${nodes.length} ready`)],
 			reachable.length < managers.length ? h('span.error-text', null, `${reachable.length} of ${managers.length} managers answer`) : count(managers.length, 'manager')),
-		tile('Services', services.length, unwell ? h('span.error-text', null, `${unwell} not ready`) : services.length > 0 && 'all well'),
+		tile('Services', services.length, unwell ? h('span.error-text', null, `${unwell} not ready`) : services.length > 0 && `${serving} serving`),
 		taskTile(),
 		load('CPU', sum('CPU'), sum('CPUs'), `of ${count(sum('CPUs'), 'CPU')}`),
 		load('Memory', sum('Memory'), sum('MemoryTotal'), `of ${memory(sum('MemoryTotal'))}`));

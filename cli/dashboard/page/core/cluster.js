@@ -29,7 +29,15 @@ export const cluster = {
 	serviceUsage: new Map(),
 	/** @type {import('./types.js').Finding[]} */
 	findings: [],
+	/** @type {Map<string, import('./types.js').State>} What `why` answers for each service, by its name. */
+	states: new Map(),
 };
+
+/** @param {import('./types.js').Why} why */
+function takeWhy({ Findings, Services = [] }) {
+	cluster.findings = Findings;
+	cluster.states = new Map(Services.map(s => [s.Name, s.State]));
+}
 
 /** @type {import('./watch.js').Answer<unknown>[]} What no view can do without. */
 let essential = [];
@@ -63,7 +71,7 @@ export function followCluster(signal) {
 	];
 	pulse = essential[0];
 	watch('/_mesh/usage', signal, { every: 2500, got: gotUsage });
-	watch('/_mesh/why', signal, { on: ['service problem', 'service well', 'service remove', 'node'], every: 20000, got: why => { cluster.findings = why.Findings; } });
+	watch('/_mesh/why', signal, { on: ['service problem', 'service well', 'service remove', 'node'], every: 20000, got: takeWhy });
 	followEvents(signal);
 }
 
@@ -131,14 +139,17 @@ export function nodeState({ Status, Spec, ManagerStatus, Description }) {
 export function serviceState(service) {
 	const { RunningTasks = 0, DesiredTasks = 0, CompletedTasks = 0 } = service.ServiceStatus ?? {}, update = service.UpdateStatus?.State;
 	const worst = cluster.findings.find(f => f.Kind === 'service' && f.Name === service.Spec.Name)?.Severity;
-	if (worst === 'error') return ['error', 'Failing'];
+	const state = cluster.states.get(service.Spec.Name);
+	if (state === 'failing') return ['error', 'Failing'];
 	if (update === 'paused' || update === 'rollback_paused') return ['error', 'Update paused'];
 	if (update === 'updating' || update === 'rollback_started') return ['info', update === 'updating' ? 'Updating' : 'Rolling back'];
+	if (worst === 'error') return ['error', 'Error'];
 	if (worst === 'warning') return ['warning', 'Warning'];
 	if (isJob(service) && RunningTasks) return ['info', 'Running'];
 	if (isJob(service)) return ['idle', service.JobStatus?.NextExecution ? 'Scheduled' : CompletedTasks ? 'Completed' : 'Waiting'];
 	if (!DesiredTasks && !RunningTasks) return ['idle', service.Autoscale?.Min === 0 ? 'Asleep' : 'No tasks'];
-	return RunningTasks < DesiredTasks ? ['warning', 'Starting'] : ['ok', 'Running'];
+	if (RunningTasks < DesiredTasks) return ['warning', 'Starting'];
+	return state === 'serving' ? ['ok', 'Serving'] : ['idle', 'Unknown'];
 }
 
 /**

@@ -34,7 +34,9 @@
  *   EnableIPv6?: boolean, Options?: Labels, Labels?: Labels, IPAM?: {Config?: {Subnet: string}[]}}} Network
  * @typedef {{Severity: 'ok' | 'info' | 'warning' | 'error', Text: string, Mend: string, Name?: string, Kind?: string, Check?: string,
  *   Node?: string, Peer?: string, Evidence?: string[], Commands?: string[], Lines?: string[], Since?: string, CausedBy?: string}} Finding
- * @typedef {{Kind: string, Name: string, Well: boolean, Summary: string, Findings: Finding[], Traffic: string[], Checked?: string[], Untried?: string[], Unknown?: string[]}} Why
+ * @typedef {'serving' | 'failing' | 'unknown'} State
+ * @typedef {{Kind: string, Name: string, Well: boolean, Summary: string, State?: State, Reason?: string, Services?: {Name: string, State: State, Reason: string}[],
+ *   Findings: Finding[], Traffic: string[], Checked?: string[], Untried?: string[], Unknown?: string[]}} Why
  * @typedef {{ID: string, Error?: string, CPUs: number, CPU: number, Memory: number, MemoryTotal: number, Disk: number, DiskTotal: number}} NodeUsage
  * @typedef {{ID: string, CPU: number, Memory: number, BytesIn: number, BytesOut: number, Connections: number, Resets: number}} ServiceUsage
  * @typedef {{Nodes: NodeUsage[], Services: ServiceUsage[], Tasks?: {ID: string, CPU: number, Memory: number}[]}} Usage

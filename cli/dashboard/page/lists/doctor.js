@@ -23,7 +23,7 @@ export function doctorView(_, signal) {
 			const [errors, warnings, notes, fine] = ['error', 'warning', 'info', 'ok'].map(severity => Findings.filter(f => f.Severity === severity));
 			return [
 				notice(errors.length ? 'error' : warnings.length ? 'warning' : 'ok',
-					h('b', null, errors.length || warnings.length ? `${count(errors.length, 'error')}, ${count(warnings.length, 'warning')}` : 'Nothing is wrong')),
+					h('b', null, errors.length || warnings.length ? `${count(errors.length, 'error')}, ${count(warnings.length, 'warning')}` : 'All checks have passed')),
 				group('Problems', [...errors, ...warnings]), group('Notes', notes), group('In order', fine),
 			];
 		}),

@@ -34,21 +34,26 @@ const GRAPHS = [
 	{ title: 'Resets', series: [['Resets']], format: n => `${number(n)}/s`, least: 1 },
 ];
 
+/** @param {import('../core/types.js').Why} why */
+const headline = ({ Summary, State, Reason }) => h('p', null, State ? `${Summary}; ${State}: ${Reason}` : Summary);
+
 /**
  * The last line of a service's Checked is its strongest evidence.
  * @param {import('../core/types.js').Why} why
  */
-function wellSummary({ Kind, Summary, Traffic, Checked = [], Untried = [], Unknown = [] }) {
+function wellSummary(why) {
+	const { Kind, Traffic, Checked = [], Untried = [], Unknown = [], Services = [] } = why;
+	const serves = why.State ? why.State === 'serving' : Services.every(s => s.State === 'serving');
 	const lines = (/** @type {string} */ mark, /** @type {string[]} */ list) => list.map(line => h('p.quiet', null, mark + line));
 	const shown = Kind === 'service' ? Checked.slice(-1) : [], rest = Checked.slice(0, Checked.length - shown.length);
-	return h('div.finding.ok', null, icon('ok'), h('div', null, h('p', null, Summary), lines('checked: ', shown),
+	return h('div.finding.summary', { class: serves ? 'ok' : 'idle' }, icon(serves ? 'ok' : 'info'), h('div', null, headline(why), lines('checked: ', shown),
 		fold(quiet('Details'), [lines('', Traffic), lines('checked: ', rest), lines('not tried: ', Untried), lines('unknown: ', Unknown)])));
 }
 
 /** @param {import('../core/types.js').Why} why */
 export function explanation(why) {
 	const show = why.Well ? foldedFinding : finding;
-	return h('div.flow', null, why.Well && wellSummary(why),
+	return h('div.flow', null, why.Well ? wellSummary(why) : headline(why),
 		why.Findings.map(f => show(f, f.Name && f.Name !== why.Name && link(['services', f.Name], f.Name))));
 }
 

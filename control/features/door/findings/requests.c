@@ -26,6 +26,7 @@ struct streak {
 	int64_t served_ns;  /* This is the time since the last success, or 0 if there was none. */
 	int64_t refused_ns; /* This is the time since the last refusal, or 0 if none is known. */
 	uint64_t failures;
+	int64_t pause_ns; /* This is the longest pause between two failures on one node. */
 	const struct why_requests *last;
 };
 
@@ -133,6 +134,12 @@ static bool is_over(const struct streak *s, const struct why_requests *r)
 	return !r->by_task && s->refused_ns && s->refused_ns < r->failed_ns;
 }
 
+static bool goes_on(const struct streak *s)
+{
+	return s->failures >= FAILURES_MIN && why_recurs(s->last->failed_ns, s->pause_ns) && !s->last->answers_others;
+}
+
+/* A streak that goes on comes before a longer one that does not. */
 static struct streak longest_streak(const struct inquiry *q, enum failure_kind kind)
 {
 	struct map names = { 0 };
@@ -162,7 +169,13 @@ static struct streak longest_streak(const struct inquiry *q, enum failure_kind k
 		s->failures += r->failures;
 		if (!s->last || r->failed_ns < s->last->failed_ns)
 			s->last = r;
-		if (s->failures > longest.failures)
+		s->pause_ns = MAX(s->pause_ns, r->pause_ns);
+	}
+
+	MAP_FOREACH(&names, e) {
+		const struct streak *s = e->value;
+		bool is_worse = goes_on(s) == goes_on(&longest) ? s->failures > longest.failures : goes_on(s);
+		if (is_worse)
 			longest = *s;
 	}
 
@@ -337,7 +350,7 @@ static void show_streak(struct inquiry *q, struct finding *f, const struct strea
 	show_logged_error(q, f, s->last->failed_ns);
 }
 
-/* Returns whether it has added a finding. */
+/* Returns whether it has added a finding about failures that go on. */
 static bool assess_streak(struct inquiry *q, enum failure_kind kind)
 {
 	struct streak s = longest_streak(q, kind);
@@ -345,14 +358,16 @@ static bool assess_streak(struct inquiry *q, enum failure_kind kind)
 		return false;
 
 	bool changed = has_changed_within(q, s.last->failed_ns);
+	bool is_old = !why_recurs(s.last->failed_ns, s.pause_ns);
 	bool explained = why_is_explained(q);
 	/* Scanners ask for pages that do not exist. */
 	bool by_client = kind == FAILURE_REFUSAL && (s.last->code > 400 || s.served_ns);
 	/* Some programs reset the connection after a whole answer. */
 	bool unsure = has_broken_off(s.last) && !error_at(q, s.last->failed_ns);
 	int severity = kind == FAILURE_ERROR ? FINDING_ERROR : FINDING_WARNING;
-	struct finding *f = why_add(q, changed || by_client || unsure ? FINDING_INFO : severity, FOUND_REQUESTS,
-	                            "requests %s %s", whose(q, s.last), outcome_of(q, s.last, changed));
+	struct finding *f =
+		why_add(q, changed || !goes_on(&s) || by_client || unsure ? FINDING_INFO : severity, FOUND_REQUESTS,
+	                "requests %s %s", whose(q, s.last), outcome_of(q, s.last, changed || is_old));
 	f->harm = f->severity == FINDING_ERROR;
 
 	if (s.last->code / 100 == 3) /* The first redirects of a loop have counted as successes. */
@@ -366,11 +381,13 @@ static bool assess_streak(struct inquiry *q, enum failure_kind kind)
 
 	if (changed)
 		finding_mend(f, "the service or its tasks have changed since: send a request, and ask again");
+	else if (s.last->answers_others)
+		finding_mend(f, "nothing, if they are long polls or impatient clients: the task answers others");
 	else if (explained)
 		finding_mend(f, "begin with the other findings, which may be the cause");
 	else
 		advise(q, f, &s, &callees);
-	return true;
+	return goes_on(&s);
 }
 
 static const char *share_word(const struct minute *m, bool many)
@@ -391,8 +408,8 @@ static void assess_minute(struct inquiry *q)
 
 	bool many = m->failed > m->requests / 3; /* One of two tasks that fails causes about half. */
 	bool unsure = has_broken_off(m->of) && !error_at(q, m->error_ns);
-	bool harm = many && !unsure;
-	if (!harm && why_is_explained(q))
+	bool harm = many && !unsure && !m->of->answers_others && why_recurs(m->error_ns, 0);
+	if (!harm && (why_is_explained(q) || WHY_HAS(q, FINDING_INFO, FOUND_REQUESTS)))
 		return;
 
 	struct finding *f = why_add(q, harm ? FINDING_ERROR : FINDING_INFO, FOUND_REQUESTS,

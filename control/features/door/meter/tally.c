@@ -8,6 +8,7 @@
 #include "base/core/mem.h"
 #include "base/text/prom.h"
 #include "control/features/door/meter/access.h"
+#include "control/why/state.h"
 
 #define RATE_MIN 20 /* A rate below this many requests in 1000 s counts as none. */
 #define CALLER_TIMEOUT_NS (3600 * NS_PER_SEC)
@@ -47,6 +48,8 @@ struct row {
 	uint32_t failure_code, failure_grpc; /* These are the statuses of the last failure. */
 	bool by_task;                        /* The last failure was a task's answer. */
 	int64_t failed_at, served_at, heard_at;
+	int64_t pause_ns;     /* This is the longest pause between two of the failures. */
+	task_id abandoned_at; /* The last failure was a client that gave up on this task. Else the id is empty. */
 	bool routed;          /* match_routes() sets this in the rows that stay. */
 	int64_t succeeded_at; /* The last page was sent then; served_at also counts redirects and some 4xx. */
 	task_id succeeded_by;
@@ -86,6 +89,7 @@ void tally_fini(struct tally *t)
 	pauses_fini(&t->pauses);
 	map_fini(&t->rows);
 	map_fini(&t->demands);
+	map_fini_with(&t->answers, free);
 	buf_fini(&t->partial);
 	buf_fini(&t->access);
 	vec_fini(&t->refused);
@@ -330,6 +334,11 @@ static uint32_t failure_code_of(const struct door_line *l)
 
 static void count_failure(struct row *r, const struct door_line *l, int64_t now)
 {
+	if (now - r->failed_at > WHY_PAUSE_MAX_NS)
+		r->failures = 0;
+	r->pause_ns = r->failures ? MAX(r->pause_ns, now - r->failed_at) : 0;
+	r->abandoned_at = door_line_abandoned(l) ? l->task : (task_id){ 0 };
+
 	r->failures++;
 	r->failure_code = failure_code_of(l);
 	r->failure_grpc = door_line_failed(l) ? l->grpc : 0;
@@ -434,6 +443,8 @@ static void count_line(struct tally *t, const char *text, size_t n, int64_t now)
 	count_recent(r, &l, now);
 	count_result(r, &l, now);
 	count_refused(t, &l);
+	if (l.answered && !door_line_failed(&l) && !ID_EMPTY(l.task))
+		*MAP_ENSURE(&t->answers, l.task.s, int64_t) = now;
 	if (!l.forwarded)
 		return;
 
@@ -512,9 +523,17 @@ static void report_demands(struct tally *t, double seconds, struct wire_loads *o
 	}
 }
 
+static void sweep_answers(struct tally *t, int64_t now)
+{
+	MAP_FOREACH(&t->answers, e)
+		if (now - *(const int64_t *)e->value > WHY_PAUSE_MAX_NS + WHY_ANSWERS_OTHERS_NS)
+			free(map_del(&t->answers, e->key));
+}
+
 void tally_report(struct tally *t, int64_t now, struct wire_loads *out)
 {
 	if (now - t->swept_at >= SWEEP_EVERY_NS) {
+		sweep_answers(t, now);
 		t->swept_at = now;
 		t->changed = true;
 	}
@@ -536,7 +555,13 @@ static int64_t age_of(int64_t at, int64_t now)
 	return at ? MAX(now - at, 1) : 0;
 }
 
-static void explain_row(const struct row *r, int64_t now, struct why_requests *out)
+static bool answers_others(const struct tally *t, const struct row *r)
+{
+	const int64_t *answered_at = map_get(&t->answers, r->abandoned_at.s);
+	return answered_at && r->failed_at - *answered_at < WHY_ANSWERS_OTHERS_NS;
+}
+
+static void explain_row(const struct tally *t, const struct row *r, int64_t now, struct why_requests *out)
 {
 	*out = (struct why_requests){
 		.service = r->service,
@@ -550,6 +575,8 @@ static void explain_row(const struct row *r, int64_t now, struct why_requests *o
 		.succeeded_ns = age_of(r->succeeded_at, now),
 		.succeeded_by = r->succeeded_by,
 		.error_ns = age_of(r->error_at, now),
+		.pause_ns = r->pause_ns,
+		.answers_others = answers_others(t, r),
 	};
 
 	for (const struct period *p = r->recent; p < r->recent + PERIODS; p++) {
@@ -563,6 +590,7 @@ static void explain_row(const struct row *r, int64_t now, struct why_requests *o
 }
 
 struct explain_context {
+	const struct tally *tally;
 	const struct map *asked;
 	struct why_record *out;
 };
@@ -591,7 +619,7 @@ static void explain_if_asked(const struct explain_context *x, const struct row *
 {
 	if (!map_has(x->asked, r->service.s) || x->out->requests.n == WHY_REQUESTS_MAX)
 		return;
-	explain_row(r, now, LIST_ADD(&x->out->requests));
+	explain_row(x->tally, r, now, LIST_ADD(&x->out->requests));
 }
 
 void tally_explain(const struct tally *t, const struct str_list *services, int64_t now, struct why_record *out)
@@ -600,7 +628,7 @@ void tally_explain(const struct tally *t, const struct str_list *services, int64
 	for (size_t i = 0; i < services->n; i++)
 		map_put(&asked, services->v[i], NULL);
 
-	struct explain_context x = { .asked = &asked, .out = out };
+	struct explain_context x = { .tally = t, .asked = &asked, .out = out };
 	MAP_FOREACH(&t->rows, e)
 		if (is_failing(e->value))
 			explain_if_asked(&x, e->value, now);

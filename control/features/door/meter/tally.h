@@ -25,6 +25,7 @@ struct tally {
 	/* This maps a service id to its struct door_route. The key of an internal route begins with DOOR_CALLER. */
 	struct map routes;
 	struct map demands; /* This maps a service id to its rates. */
+	struct map answers; /* This maps the id of a task that has answered lately to that time. */
 	struct door_shares shares;
 	struct door_pauses pauses;
 	struct buf partial;             /* This holds a line whose end has not come yet. */

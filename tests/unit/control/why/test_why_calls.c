@@ -93,6 +93,7 @@ static void the_name_of_the_machine_needs_no_dns_server(void **)
 
 #define CLIENT_AT "},{'Inbound':true,'Kind':'outside','LastAnswer':"
 #define STALE "'Kind':'address','Peer':'10.0.1.2','Port':80,'Failure':'dropped','Reason':'unknown_dst','Failures':" OVER
+#define LATELY "{'Count':9,'First':62000,'Last':70000,'Gap':1000}"
 #define REFUSED ",'Failure':'refused','Failures':"
 #define DROPPED ",'Failure':'dropped','Failures':" LASTS ",'Reason':"
 
@@ -103,9 +104,10 @@ static void calls_are_judged_by_their_outcomes(void **)
 		{ "'Peer':'db','Port':80" REFUSED LASTS,
 		  "warning callee: it calls db:80, but db listens on 0.0.0.0:5432", "refused: 9" },
 		{ "'Peer':'db','Port':80" REFUSED OVER, "info callee", "" },
-		{ "'Peer':'db','Port':80" REFUSED OVER CLIENT_AT "50000", "warning callee", "" },
+		{ "'Peer':'db','Port':80" REFUSED OVER CLIENT_AT "50000", "info callee", "" },
+		{ "'Peer':'db','Port':80" REFUSED LATELY CLIENT_AT "70000", "warning callee", "" },
 		{ "'Peer':'db','Port':5432" REFUSED OVER CLIENT_AT "9000", "info callee", "listens now" },
-		{ STALE CLIENT_AT "9000", "warning callee", "an address that no task has" },
+		{ STALE CLIENT_AT "9000", "info callee", "an address that no task has" },
 		{ STALE CLIENT_AT "50000", "info callee", "" },
 		{ STALE CLIENT_AT "9000},{'Peer':'db','Port':80,'LastAnswer':9500", "", "" },
 		{ "'Peer':'db','Port':80" REFUSED "{'Count':2,'First':99000,'Last':99001}", "info callee", "" },
@@ -143,12 +145,12 @@ static void calls_are_judged_by_their_outcomes(void **)
 	}
 }
 
-/* All failures came at once, 80 s ago. */
-static void a_failure_stays_until_the_next_client(void **)
+/* All failures came at once, 80 s ago. They are no alarm, but the answer to that client is no success either. */
+static void an_old_failure_leaves_it_unknown_until_the_next_client(void **)
 {
-	static const char *const warnings[] = { "warning log", "warning name", "warning localhost" };
+	static const char *const notes[] = { "info log", "info name", "info localhost" };
 	static const char *const shown[] = { "a mount of n1 at /www", "in the variable DSN|", "" };
-	for (size_t kind = 0; kind < ARRAY_SIZE(warnings); kind++)
+	for (size_t kind = 0; kind < ARRAY_SIZE(notes); kind++)
 		for (int client_s = 5; client_s <= 35; client_s += 15, anew()) {
 			web = add_service(
 				1, "web",
@@ -163,15 +165,19 @@ static void a_failure_stays_until_the_next_client(void **)
 			                                   t->meta.id, kind == 1 ? "db" : "wpad");
 			CLEAN_FREE char *calls =
 				xasprintf("'Calls':[{'Kind':'localhost','Peer':'localhost','Port':1" REFUSED
-			                  "{'Count':%d,'First':20000,'Last':20001}" CLIENT_AT "%d000}]",
+			                  "{'Count':%d,'First':20000,'Last':20001}" CLIENT_AT "%d000,'Answered':1}]",
 			                  kind == 2 ? 6 : 0, client_s);
 			report(t, log);
 			report_outcomes(t->node.s, t, calls);
 			assert_int_equal(send_record(t->node.s, t, names), 0);
+			CLEAN_FREE char *served = xasprintf("{'Clients':[{'Service':'%s','Served':%d000000000}]}",
+			                                    t->service.s, 100 - client_s);
+			assert_int_equal(send_record(t->node.s, t, served), 0);
+
+			assert_null(strstr(assess("web"), "warning"));
+			assert_int_equal(answer.state, client_s == 20 ? STATE_UNKNOWN : STATE_SERVING);
 			if (client_s == 20)
-				expect("web", warnings[kind], shown[kind]);
-			else
-				assert_null(strstr(assess("web"), "warning"));
+				expect("web", notes[kind], shown[kind]);
 		}
 }
 
@@ -249,7 +255,7 @@ int main(void)
 		TEST(a_network_is_advised_for_all_of_a_pod_and_a_split),
 		TEST(the_name_of_the_machine_needs_no_dns_server),
 		TEST(calls_are_judged_by_their_outcomes),
-		TEST(a_failure_stays_until_the_next_client),
+		TEST(an_old_failure_leaves_it_unknown_until_the_next_client),
 		TEST(a_call_that_ended_the_task_comes_first),
 		TEST(a_service_that_calls_itself),
 		TEST(a_wrong_port_behind_a_split_is_told_once),

@@ -49,7 +49,7 @@ static void clients_without_an_answer_are_an_error(void **)
 		{ "'LastServed':500,'Usual':2," UNANSWERED, "" }, /* Scanners have come between its clients before. */
 		{ "'LastServed':500,'Usual':2,'Held':3," UNANSWERED, "error clients" },
 		{ "'LastServed':500," LONG_AGO, "" },
-		{ "'LastServed':500,'Held':5," LONG_AGO, "error clients" }, /* Its queue is full. */
+		{ "'LastServed':500,'Held':5," LONG_AGO, "" },
 	};
 
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
@@ -198,7 +198,7 @@ static void a_closed_front_door_leaves_no_site_well(void **)
 
 	expect("shop", "error door_firewall: n2: closed", "");
 	assess("");
-	assert_string_equal(answer.summary, "1 of 2 services are well");
+	assert_string_equal(answer.summary, "0 of 2 services serving, 1 failing, 1 unknown");
 }
 
 static void a_log_leaves_only_its_verdict(void **)

@@ -398,6 +398,17 @@ static void redirects_fail_only_in_a_circle(void **)
 
 #define ENDED(code, state) code " 0 0 1 1 shop.test " SHOP "/" GOOD ":10.0.0.1:80!" state "/-\n"
 
+static void why_learns_of_pauses_and_of_tasks_that_answer_others(void **)
+{
+	assert_int_equal(after_rounds(ENDED("500", "--"), 60).pause_ns, 60 * NS_PER_SEC);
+	assert_int_equal(after_rounds(ENDED("500", "--"), 601).failures, 1);
+
+#define GAVE_UP "400 0 0 -1 1 shop.test " SHOP "/" GOOD ":10.0.0.1:80!CH/-\n"
+	assert_false(after_rounds(GAVE_UP, 1).answers_others);
+	assert_true(after_rounds(ENDED("200", "--") GAVE_UP, 1).answers_others);
+	assert_false(after_rounds(ENDED("200", "--") ENDED("500", "--"), 1).answers_others);
+}
+
 static void a_success_is_whole_and_hides_no_failure(void **)
 {
 	static const struct {
@@ -535,6 +546,7 @@ int main(void)
 		cmocka_unit_test(metrics),
 		cmocka_unit_test(failures_count_until_a_success),
 		cmocka_unit_test(redirects_fail_only_in_a_circle),
+		cmocka_unit_test(why_learns_of_pauses_and_of_tasks_that_answer_others),
 		cmocka_unit_test(a_success_is_whole_and_hides_no_failure),
 		cmocka_unit_test(rows_end_with_their_routes),
 		cmocka_unit_test(memory_is_bounded_without_routes),
