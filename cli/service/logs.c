@@ -20,12 +20,21 @@
 
 #define RECONNECT_S 300 /* how long a follower waits for its daemon */
 
+/* What the lines with the same details share. */
+struct source {
+	char *task;
+	char *prefix; /* It stands between the time and the text, and is escaped for a terminal. */
+};
+
 struct logs {
 	struct cli *c;
 	struct cli side; /* a second connection, for looking up names during the stream */
 	json_t *services, *nodes, *tasks;
 	struct frames frames;
-	struct buf piece;          /* the part of a frame, or of a terminal's line, that has arrived */
+	struct buf piece;   /* the part of a frame, or of a terminal's line, that has arrived */
+	struct map sources; /* details -> struct source */
+	struct buf out;     /* lines that are not written yet */
+	bool out_is_stderr;
 	char *open[2];             /* the task whose line on stdout or stderr lacks its end */
 	struct map positions;      /* task id -> struct log_position */
 	struct log_position start; /* of tasks that have had no line */
@@ -71,7 +80,8 @@ static char *take_detail(char *details, const char *key)
 	return xstrdup("");
 }
 
-static void print_source(struct logs *l, FILE *out, const char *task_id, const char *node_id, const char *service_id)
+static void put_origin(struct logs *l, struct buf *out, const char *task_id, const char *node_id,
+                       const char *service_id)
 {
 	const json_t *task = lookup(l, &l->tasks, "/tasks", task_id);
 	/* A task that only a release keeps has a name, and no service. */
@@ -83,18 +93,48 @@ static void print_source(struct logs *l, FILE *out, const char *task_id, const c
 	char number[32];
 
 	if (*kept)
-		fprintf(out, "%.*s.", (int)strcspn(kept, "."), kept);
+		buf_printf(out, "%.*s.", (int)strcspn(kept, "."), kept);
 	else
-		fprintf(out, "%s.", service ? js(service, "Spec.Name") : service_id);
+		buf_printf(out, "%s.", service ? js(service, "Spec.Name") : service_id);
 	if (slot)
 		snprintf(number, sizeof(number), "%lld", slot);
 	else
 		snprintf(number, sizeof(number), "%s", node_id);
-	fprintf(out, "%s", number);
+	buf_puts(out, number);
 	if (!l->no_ids)
-		fprintf(out, ".%s", id);
+		buf_printf(out, ".%s", id);
 	int pad = slot ? l->digits - (int)strlen(number) : 0;
-	fprintf(out, "@%s%*s    | ", node ? js(node, "Description.Hostname") : node_id, pad > 0 ? pad : 0, "");
+	buf_printf(out, "@%s%*s    | ", node ? js(node, "Description.Hostname") : node_id, pad > 0 ? pad : 0, "");
+}
+
+static const struct source *source_of(struct logs *l, const char *details)
+{
+	struct source *s = MAP_ENSURE(&l->sources, details, struct source);
+	if (s->task)
+		return s;
+
+	CLEAN_FREE char *rest = xstrdup(details);
+	CLEAN_FREE char *node = take_detail(rest, "com.docker.swarm.node.id");
+	CLEAN_FREE char *service = take_detail(rest, "com.docker.swarm.service.id");
+	s->task = take_detail(rest, "com.docker.swarm.task.id");
+
+	CLEAN_BUF struct buf prefix = { 0 };
+	if (!l->raw)
+		put_origin(l, &prefix, s->task, node, service);
+	if (l->details)
+		buf_printf(&prefix, "%s ", l->raw ? details : rest);
+
+	struct buf escaped = { 0 };
+	terminal_escape(&escaped, prefix.data, prefix.len, true);
+	s->prefix = buf_take_str(&escaped);
+	return s;
+}
+
+static void source_free(struct source *s)
+{
+	free(s->task);
+	free(s->prefix);
+	free(s);
 }
 
 static bool is_new(struct logs *l, const char *task, const char *time, const char *text)
@@ -118,40 +158,53 @@ static const char *take_word(char **at)
 	return word;
 }
 
+static void write_lines(struct logs *l)
+{
+	terminal_raw(l->out_is_stderr ? stderr : stdout, l->out.data, l->out.len);
+	buf_clear(&l->out);
+}
+
+/* Lines of the other stream are written first, because both streams may go to one file. */
+static struct buf *output(struct logs *l, bool errors)
+{
+	if (errors != l->out_is_stderr)
+		write_lines(l);
+	l->out_is_stderr = errors;
+	return &l->out;
+}
+
 static void end_line(struct logs *l, bool errors)
 {
 	if (l->open[errors])
-		fputc('\n', errors ? stderr : stdout);
+		buf_put_u8(output(l, errors), '\n');
 	free(TAKE(l->open[errors]));
 }
 
 /* Prints "[time ][details ]text". A long line comes in several such pieces. The text stays as it is. */
 static void print_piece(struct logs *l, bool errors)
 {
-	FILE *out = errors ? stderr : stdout;
 	size_t n = l->piece.len;
+	if (!n)
+		return;
+
 	CLEAN_FREE char *piece = buf_take_str(&l->piece);
 	char *text = piece;
 	const char *time = l->timestamps || l->resumes ? take_word(&text) : "";
-	const char *details = !l->raw || l->details || l->resumes ? take_word(&text) : "";
-	CLEAN_FREE char *rest = xstrdup(details);
-	CLEAN_FREE char *node = take_detail(rest, "com.docker.swarm.node.id");
-	CLEAN_FREE char *service = take_detail(rest, "com.docker.swarm.service.id");
-	CLEAN_FREE char *task = take_detail(rest, "com.docker.swarm.task.id");
-
-	if (!n || !is_new(l, task, time, text))
+	const struct source *source = source_of(l, !l->raw || l->details || l->resumes ? take_word(&text) : "");
+	if (!is_new(l, source->task, time, text))
 		return;
-	if (!l->open[errors] || !streq(l->open[errors], task)) {
+
+	struct buf *out = output(l, errors);
+	if (!l->open[errors] || !streq(l->open[errors], source->task)) {
 		end_line(l, errors);
-		if (l->timestamps)
-			fprintf(out, "%s ", time);
-		if (!l->raw)
-			print_source(l, out, task, node, service);
-		if (l->details)
-			fprintf(out, "%s ", l->raw ? details : rest);
+		if (l->timestamps) {
+			terminal_escape(out, time, strlen(time), true);
+			buf_put_u8(out, ' ');
+		}
+		buf_puts(out, source->prefix);
 	}
-	terminal_raw(out, text, n - (size_t)(text - piece));
-	str_set(&l->open[errors], piece[n - 1] == '\n' ? NULL : task);
+	buf_put(out, text, n - (size_t)(text - piece));
+	str_set(&l->open[errors], piece[n - 1] == '\n' ? NULL : source->task);
 }
 
 static void on_frame(void *arg, int stream, const uint8_t *p, size_t n)
@@ -192,7 +245,7 @@ static int read_logs(struct logs *l, const char *base, const char *tail, const c
 		else
 			rc = frames_feed(&l->frames, body.data, body.len, on_frame, l, err);
 		buf_clear(&body);
-		fflush(stdout);
+		write_lines(l);
 	}
 	return rc;
 }
@@ -211,6 +264,7 @@ static int read_again(struct logs *l, const char *base, const char *since, struc
 	CLEAN_FREE char *seconds = xasprintf("%lld", (long long)(from / NS_PER_SEC));
 	http_free(TAKE(l->c->http));
 	http_free(TAKE(l->side.http));
+	map_fini_with(&l->sources, source_free); /* A name may have been missing because of the outage. */
 	return read_logs(l, base, "all", from ? seconds : since, err);
 }
 
@@ -306,6 +360,10 @@ static int run_logs(struct cli *c, struct mesh_err *err)
 	print_piece(&l, false);
 	end_line(&l, false);
 	end_line(&l, true);
+	write_lines(&l);
+	buf_fini(&l.out);
+	buf_fini(&l.piece);
+	map_fini_with(&l.sources, source_free);
 	map_free_values(&l.positions);
 	http_free(l.side.http);
 	json_decref(l.services);
