@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -345,6 +346,93 @@ int log_reader_next(struct log_reader *r, struct log_rec *out)
 		if (joined(r, out))
 			return 1;
 	return 0;
+}
+
+/* ---- skipping old lines ---- */
+
+/* Goes to the start of the file, or else to the first line that begins after the offset. */
+static void seek_line(struct log_reader *r, off_t at)
+{
+	lseek(r->fd, at, SEEK_SET);
+	buf_clear(&r->raw);
+	r->pos = 0;
+
+	const uint8_t *nl = NULL;
+	while (at && !nl && fill(r)) {
+		nl = memchr(r->raw.data, '\n', r->raw.len);
+		r->pos = nl ? (size_t)(nl - r->raw.data) + 1 : r->raw.len;
+	}
+}
+
+/* Returns the latest time of the first records at the offset, or INT64_MAX if the file ends before the last of them. */
+static int64_t time_at(int fd, off_t at)
+{
+	/* A long line that begins before the offset ends within so many records, even beside one of the other stream. */
+	constexpr int records = 2 * (LOG_JOIN_MAX / LOGW_LINE + 1);
+	struct log_reader probe = { .fd = fd, .at = LOG_JSON };
+	struct log_rec rec;
+	int64_t latest = 0;
+
+	seek_line(&probe, at);
+	for (int i = 0; i < records && latest != INT64_MAX; i++)
+		latest = log_reader_next_piece(&probe, &rec) ? MAX(latest, rec.time_ns) : INT64_MAX;
+
+	probe.fd = -1;
+	log_reader_close(&probe);
+	return latest;
+}
+
+/* Takes the next file while that begins with old lines too. *reached_ns is the time at the start of the reader's file. */
+static void skip_files(struct log_reader *r, int64_t since_ns, int64_t *reached_ns)
+{
+	for (int index = oldest(r) - 1; index >= 0; index--) {
+		char path[4200];
+		struct stat st;
+		path_of(r, index, path, sizeof(path));
+		CLEAN_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
+		if (fd < 0 || fstat(fd, &st))
+			return;
+
+		int64_t ns = time_at(fd, 0);
+		if (ns >= since_ns || ns < *reached_ns)
+			return;
+
+		close(r->fd);
+		r->fd = TAKE_FD(fd);
+		r->ino = st.st_ino;
+		*reached_ns = ns;
+	}
+}
+
+/* Returns a late offset at which the lines are old. reached_ns is the time at the start of the file. */
+static off_t bisect(int fd, int64_t since_ns, int64_t reached_ns)
+{
+	off_t low = 0, high = lseek(fd, 0, SEEK_END);
+	while (high - low > (off_t)CHUNK) {
+		off_t middle = low + (high - low) / 2;
+		int64_t ns = time_at(fd, middle);
+		if (ns >= since_ns || ns < reached_ns) {
+			high = middle;
+		} else {
+			low = middle;
+			reached_ns = ns;
+		}
+	}
+	return low;
+}
+
+void log_reader_skip(struct log_reader *r, int64_t since_ns)
+{
+	if (r->fd < 0)
+		return;
+
+	off_t at = 0;
+	int64_t reached_ns = time_at(r->fd, 0);
+	if (reached_ns < since_ns) {
+		skip_files(r, since_ns, &reached_ns);
+		at = bisect(r->fd, since_ns, reached_ns);
+	}
+	seek_line(r, at);
 }
 
 uint64_t log_last_number(const char *json)

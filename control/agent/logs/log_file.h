@@ -44,6 +44,11 @@ struct log_reader {
 };
 /* dir: TASK. json: the file of JSON records. Each may be NULL. tail: start at the last n lines, -1 at the oldest. */
 void log_reader_open(struct log_reader *r, const char *dir, const char *json, int64_t tail);
+/*
+ * Moves a reader that was just opened at the oldest line over most lines before since_ns, by bisection. It stops early
+ * where it sees times out of order. The caller still has to compare each line's time.
+ */
+void log_reader_skip(struct log_reader *r, int64_t since_ns);
 void log_reader_close(struct log_reader *r);
 /* The next whole line: 1, or 0 when there is none now. */
 int log_reader_next(struct log_reader *r, struct log_rec *out);

@@ -155,6 +155,8 @@ struct agent_log *agent_log_open(struct agent *a, const char *task, const struct
 	CLEAN_FREE char *json = l->err.code ? NULL : log_folder_file(a, t->rec.container_id, d);
 	if (!l->err.code)
 		log_reader_open(&l->reader, t->dir, json, o->tail);
+	if (o->since && o->tail < 0)
+		log_reader_skip(&l->reader, o->since);
 	uv_timer_init(a->loop, &l->timer);
 	uv_fs_event_init(a->loop, &l->watch);
 	l->timer.data = l->watch.data = l;

@@ -192,11 +192,86 @@ static void a_file_that_was_not_created_is_tried_again(void **)
 	                    "line 0\nmeshd: 2 lines were lost here, because the log could not be written\nline 3\n");
 }
 
+/* Returns how many lines from that of write_lines with this number on are read. *read counts all. */
+static int read_since(int first, int *read)
+{
+	const int64_t since_ns = 1700000000000000000LL + first;
+	struct log_reader r;
+	struct log_rec rec;
+	int wanted = 0;
+
+	log_reader_open(&r, dir, json, -1);
+	log_reader_skip(&r, since_ns);
+	for (*read = 0; log_reader_next(&r, &rec); ++*read)
+		wanted += rec.time_ns >= since_ns;
+	log_reader_close(&r);
+	return wanted;
+}
+
+static void check_skipping(const char *file)
+{
+	constexpr int lines = 20000;
+	reopen((struct logw_conf){ .json = file, .max = 400000, .files = 10 });
+	write_lines(0, lines);
+
+	for (int first = 0; first <= lines; first += lines / 8) {
+		int read;
+		assert_int_equal(read_since(first, &read), lines - first);
+		assert_in_range(read, 0, lines - first + 1500);
+	}
+}
+
+static void old_json_lines_are_skipped(void **)
+{
+	check_skipping(json);
+}
+
+static void old_text_lines_are_skipped(void **)
+{
+	check_skipping(NULL);
+}
+
+static void lines_before_a_clock_that_fell_behind_are_not_skipped(void **)
+{
+	int read;
+	reopen((struct logw_conf){ .json = json });
+	write_lines(100000, 103000);
+	write_lines(0, 10000);
+	write_lines(103000, 103010);
+	assert_int_equal(read_since(102000, &read), 1010);
+}
+
+static void skipping_cuts_no_long_line(void **)
+{
+	static char piece[LOGW_LINE];
+	struct log_reader r;
+	struct log_rec rec;
+	memset(piece, 'x', sizeof(piece));
+	reopen((struct logw_conf){ .json = json });
+	write_lines(0, 3000);
+	for (int i = 0; i < 15; i++)
+		logw_put(&w, 0, piece, sizeof(piece), SOME_TIME - 1);
+	logw_put(&w, 0, "\n", 1, SOME_TIME);
+	logw_flush(&w);
+
+	log_reader_open(&r, dir, json, -1);
+	log_reader_skip(&r, SOME_TIME);
+	do
+		assert_true(log_reader_next(&r, &rec));
+	while (rec.time_ns < SOME_TIME);
+	assert_int_equal(rec.n, 15 * sizeof(piece));
+	log_reader_close(&r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = { LOG(records_are_dockers),
 		                            LOG(any_bytes_come_back),
 		                            LOG(an_earlier_release_wrote_first),
+		                            LOG(old_json_lines_are_skipped),
+		                            LOG(old_text_lines_are_skipped),
+		                            LOG(lines_before_a_clock_that_fell_behind_are_not_skipped),
+		                            LOG(skipping_cuts_no_long_line),
 		                            LOG(lost_lines_leave_a_mark),
 		                            LOG(the_mark_follows_half_a_record),
 		                            LOG(a_file_that_was_not_created_is_tried_again) };
