@@ -296,7 +296,7 @@ static int run(struct cli *c, struct mesh_err *err)
 		rc = api_ping(c, err);
 	if (rc)
 		return rc;
-	rc = api_get(c, &answer, err, "/_mesh/volumes");
+	rc = api_get(c, &answer, err, "/_mesh/volumes?quick=1");
 	if (!rc)
 		return print_cluster(c, answer, err);
 	if (all)

@@ -30,6 +30,7 @@
 struct survey {
 	struct work w;
 	int64_t patience_ns, until;
+	size_t files_max;
 	struct wire_volumes found;
 	struct str_list folders;    /* The leader wants these listed. */
 	struct str_list looks;      /* Managers want to know what is at these paths. */
@@ -56,6 +57,8 @@ static void measure(const struct survey *s, char *path, struct wire_volume *out)
 		return;
 	FTSENT *e;
 	for (size_t n = 1; (e = fts_read(tree)) && (n % LOOK_EVERY || !must_end(s)); n++) {
+		if (s->files_max && n > s->files_max)
+			break;
 		if (e->fts_info != FTS_F && e->fts_info != FTS_D)
 			continue;
 		/* Unlike the time of modification, a program cannot set this one. */
@@ -281,7 +284,11 @@ static void done(struct work *w, int status)
 void agent_survey_volumes(struct agent *a, const struct survey_spec *spec, agent_survey_fn cb, void *arg)
 {
 	struct survey *s = XNEW(struct survey);
-	*s = (struct survey){ .patience_ns = spec->patience_ns, .watch = spec->watch, .cb = cb, .arg = arg };
+	*s = (struct survey){ .patience_ns = spec->patience_ns,
+		              .files_max = spec->files_max,
+		              .watch = spec->watch,
+		              .cb = cb,
+		              .arg = arg };
 	if (spec->looks)
 		strs_add_all(&s->looks, spec->looks);
 	if (s->watch)

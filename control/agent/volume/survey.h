@@ -14,6 +14,7 @@ struct survey_spec {
 	const struct str_list *looks; /* The survey says what is at these paths. It may be NULL. */
 	/* With this, it keeps the proofs of folders up to date. One survey at a time borrows it. It may be NULL. */
 	struct folder_watch *watch;
+	size_t files_max; /* A volume with more files is not measured either. 0 is no limit. */
 };
 /* Calls cb once, possibly before it returns. */
 void agent_survey_volumes(struct agent *a, const struct survey_spec *spec, agent_survey_fn cb, void *arg);

@@ -202,7 +202,9 @@ struct wire_loads {
 #define WIRE_VOLUMES_MAX 2000
 #define WIRE_VOLUME_CONTAINERS_MAX 8
 #define WIRE_VOLUMES_CALL                                                                                              \
-	"volumes"    /* wire_call.what; answered by the same in JSON. Its arguments are paths to look at. */
+	"volumes" /* wire_call.what; answered by the same in JSON. Its arguments are paths to look at. */
+/* As its only argument: large volumes are not measured now. A node of 0.5.0 takes it for a path, and measures them. */
+#define WIRE_VOLUMES_QUICK "/.quick"
 struct wire_volume { /* see struct md_volume_copy */
 	char *name;
 	bool empty, shared, failover;

@@ -11,6 +11,8 @@ import time
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from meshlab import IMAGE, Lab, wait_for
 from services import label
 
@@ -69,6 +71,12 @@ def test_the_list_has_all_nodes(lab: Lab) -> None:
     assert "--node n2" in lab.meshctl(1, "volume", "rm", "-f", "there").stderr and listed(lab) == want
     lab.meshctl(1, "volume", "rm", "--node", "n3", "there")
     assert listed(lab) == want[:2]
+
+
+@pytest.mark.long
+def test_a_volume_with_many_files_is_measured_in_the_background(lab: Lab) -> None:
+    lab.meshctl(2, "run", "--rm", "-v", "many:/v", IMAGE, "sh", "-c", "for i in $(seq 6000); do echo >/v/$i; done")
+    wait_for(lambda: listed(lab) == [["many", "n2", "6000", "unused", ""]], 60, "the whole size")
 
 
 def test_a_second_writer_is_warned_of(lab: Lab) -> None:

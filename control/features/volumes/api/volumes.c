@@ -380,11 +380,14 @@ static void answer_stack_key(struct req *r, const struct store *s, const struct 
 static void api_mesh_volume_list(struct req *r)
 {
 	constexpr uint64_t nodes_ms = 5000;
-	const struct str_list none = { 0 };
+	CLEAN_STRS struct str_list args = { 0 };
+	if (req_flag(r, "quick"))
+		strs_add(&args, WIRE_VOLUMES_QUICK);
+
 	if (r->stack)
-		api_collect_then(r, nodes_ms, WIRE_VOLUMES_CALL, &none, answer_stack_key);
+		api_collect_then(r, nodes_ms, WIRE_VOLUMES_CALL, &args, answer_stack_key);
 	else
-		api_collect(r, WIRE_VOLUMES_CALL, &none, write_list);
+		api_collect(r, WIRE_VOLUMES_CALL, &args, write_list);
 }
 
 /* ---- forget and use ---- */

@@ -14,12 +14,14 @@
 #define LIST_PAUSE_FACTOR 10     /* The pause after a listing is this many times its duration. */
 #define MEASURE_PAUSE_FACTOR 200 /* The pause after a measurement is this many times its duration. */
 #define ASK_NS (500 * NS_PER_MS)
+#define QUICK_FILES_MAX 5000
 #define MEASURE_NS (3600 * NS_PER_SEC)
 
 struct question {
 	struct inventory *inventory;
 	struct rpc_call *call;
 	struct str_list paths;
+	bool quick;
 	bool covered; /* It came before the listing began. */
 };
 
@@ -265,12 +267,15 @@ static void on_timer(uv_timer_t *t)
 
 	CLEAN_STRS struct str_list looks = { 0 };
 	strs_add_all(&looks, &v->looks);
+	bool quick = true;
 	for (size_t i = 0; i < v->questions.len; i++) {
 		v->questions.data[i]->covered = true;
+		quick &= v->questions.data[i]->quick;
 		strs_add_all(&looks, &v->questions.data[i]->paths);
 	}
 
-	const struct survey_spec spec = { v->questions.len ? ASK_NS : 0, &looks, v->watch };
+	const struct survey_spec spec = { v->questions.len ? ASK_NS : 0, &looks, v->watch,
+		                          quick ? QUICK_FILES_MAX : 0 };
 	agent_survey_volumes(v->env.agent, &spec, on_listed, v);
 }
 
@@ -336,7 +341,10 @@ void inventory_serve(struct inventory *v, struct rpc_call *call)
 {
 	struct question *q = XNEW(struct question);
 	*q = (struct question){ v, call };
-	strs_add_all(&q->paths, &call->request->args);
+	const struct str_list *args = &call->request->args;
+	q->quick = args->n == 1 && streq(args->v[0], WIRE_VOLUMES_QUICK);
+	if (!q->quick)
+		strs_add_all(&q->paths, args);
 	vec_push(&v->questions, q);
 	rpc_defer(call, question_free, q);
 	list_now(v);
