@@ -13,9 +13,10 @@ struct nodes VEC(const struct md_node *);
 
 static void add_required(const struct md_volume_uses *uses, struct str_list *names)
 {
+	bool is_first = !names->n; /* The uses have each name once. */
 	LIST_EACH(&uses->use, const struct md_volume_use, use)
-		if (use->affinity == MD_AFFINITY_REQUIRED)
-			strs_add_once(names, use->name);
+		if (use->affinity == MD_AFFINITY_REQUIRED && (is_first || !strs_has(names, use->name)))
+			strs_add(names, use->name);
 }
 
 /* Adds the names of the volumes and folders that bind the slot to a node, and of the new folders around or inside these. */

@@ -153,6 +153,19 @@ static int check_files(const struct md_container_spec *c, struct mesh_err *err)
 	return rc ? rc : check_targets("config", t, c->configs.n, err);
 }
 
+static int check_mounts(const struct md_container_spec *c, struct mesh_err *err)
+{
+	CLEAN_MAP struct map targets = { 0 };
+	LIST_EACH(&c->mounts, struct md_mount, m) {
+		int rc = mount_check(m, err);
+		if (rc)
+			return rc;
+		if (map_put(&targets, m->target, m))
+			return INVALID(err, "ContainerSpec: duplicate mount point: %s", m->target);
+	}
+	return 0;
+}
+
 static int check_container(const struct md_container_spec *c, struct mesh_err *err)
 {
 	char normal[512];
@@ -163,15 +176,9 @@ static int check_container(const struct md_container_spec *c, struct mesh_err *e
 		return INVALID(err, "ContainerSpec: \"%.200s\" is not a valid repository/tag", c->image);
 	if (c->stop_grace_period.set && c->stop_grace_period.v < 0)
 		return INVALID(err, "ContainerSpec: stop-grace-period cannot be negative");
-	for (size_t i = 0; i < c->mounts.n; i++) {
-		int rc = mount_check(&c->mounts.v[i], err);
-		if (rc)
-			return rc;
-		for (size_t k = 0; k < i; k++)
-			if (streq(c->mounts.v[k].target, c->mounts.v[i].target))
-				return INVALID(err, "ContainerSpec: duplicate mount point: %s", c->mounts.v[i].target);
-	}
-	int rc = c->health ? health_check(c->health, true, err) : 0;
+	int rc = check_mounts(c, err);
+	if (!rc && c->health)
+		rc = health_check(c->health, true, err);
 	if (rc)
 		return rc;
 	if (c->isolation && *c->isolation && !streq(c->isolation, "default"))

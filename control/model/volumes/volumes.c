@@ -419,11 +419,17 @@ static bool is_written_together(const struct md_service_spec *s, const struct md
 	return !path_is_scratch(m->target ?: "");
 }
 
-static struct md_volume_use *use_named(struct md_volume_uses *u, const char *name)
+#define CLEAN_PLACES __attribute__((cleanup(map_free_values)))
+
+/* places maps the first names of u to their index. It is empty at first, and gets the others here. */
+static struct md_volume_use *use_named(struct md_volume_uses *u, struct map *places, const char *name)
 {
-	for (size_t i = 0; i < u->use.n; i++)
-		if (streq(u->use.v[i].name, name))
-			return &u->use.v[i];
+	for (size_t i = places->count; i < u->use.n; i++)
+		*MAP_ENSURE(places, u->use.v[i].name, size_t) = i;
+	const size_t *at = map_get(places, name);
+	if (at)
+		return &u->use.v[*at];
+
 	struct md_volume_use *use = LIST_ADD(&u->use);
 	use->name = xstrdup(name);
 	use->affinity = MD_AFFINITY_REQUIRED;
@@ -433,6 +439,7 @@ static struct md_volume_use *use_named(struct md_volume_uses *u, const char *nam
 static void list_uses(const struct md_service_spec *s, const struct owner *o, const struct md_container_spec *c,
                       uint64_t slot, struct md_volume_uses *out)
 {
+	CLEAN_PLACES struct map places = { 0 };
 	*out = (struct md_volume_uses){ 0 };
 	for (size_t i = 0; c && i < c->mounts.n; i++) {
 		const struct md_mount *m = &c->mounts.v[i];
@@ -440,7 +447,7 @@ static void list_uses(const struct md_service_spec *s, const struct owner *o, co
 		if (!name)
 			continue;
 		CLEAN_FREE char *next = slot ? name_of(o, m, slot + 1) : NULL;
-		struct md_volume_use *use = use_named(out, name);
+		struct md_volume_use *use = use_named(out, &places, name);
 		use->by_slot = slot && !streq(name, next);
 		bool own = use->own = use->by_slot || md_service_runs_alone(s);
 		enum md_affinity affinity = affinity_of(s, m, own);
@@ -495,11 +502,12 @@ bool md_spec_covers(const struct md_task_spec *spec, const char *target)
 static void add_slot_volumes(const struct md_service *s, const struct md_task_spec *spec, uint64_t slot,
                              struct md_volume_uses *out)
 {
+	CLEAN_PLACES struct map places = { 0 };
 	LIST_EACH(&s->slot_volumes, const struct md_slot_volume, kept) {
 		if (kept->slot != slot || md_spec_covers(spec, kept->target))
 			continue;
 
-		struct md_volume_use *use = use_named(out, kept->name);
+		struct md_volume_use *use = use_named(out, &places, kept->name);
 		use->by_slot = md_anonymous_by_slot(&s->spec);
 		use->own = md_keeps_anonymous(&s->spec);
 		use->affinity = use->own ? MD_AFFINITY_REQUIRED : MD_AFFINITY_PREFERRED;
@@ -528,7 +536,7 @@ static const char *backup_label(const struct md_mount *m, const struct str_map *
 }
 
 static void add_bind_use(const struct md_service_spec *s, const struct owner *o, const struct md_container_spec *c,
-                         const struct md_mount *m, uint64_t slot, struct md_volume_uses *out)
+                         const struct md_mount *m, uint64_t slot, struct map *places, struct md_volume_uses *out)
 {
 	CLEAN_FREE char *path = path_of(o, m, slot);
 	if (!path)
@@ -536,7 +544,7 @@ static void add_bind_use(const struct md_service_spec *s, const struct owner *o,
 
 	CLEAN_FREE char *name = folder_name(path);
 	CLEAN_FREE char *next = slot ? path_of(o, m, slot + 1) : NULL;
-	struct md_volume_use *use = use_named(out, name);
+	struct md_volume_use *use = use_named(out, places, name);
 	str_set(&use->path, path);
 	use->by_slot = slot && !streq(path, next);
 	use->writes |= !m->read_only;
@@ -561,9 +569,10 @@ static void add_bind_use(const struct md_service_spec *s, const struct owner *o,
 static void add_bind_uses(const struct md_service_spec *s, const struct owner *o, const struct md_container_spec *c,
                           uint64_t slot, struct md_volume_uses *out)
 {
+	CLEAN_PLACES struct map places = { 0 };
 	if (c)
 		LIST_EACH(&c->mounts, const struct md_mount, m)
-			add_bind_use(s, o, c, m, slot, out);
+			add_bind_use(s, o, c, m, slot, &places, out);
 }
 
 void md_add_bind_uses(const struct md_service *s, uint64_t slot, struct md_volume_uses *out)
