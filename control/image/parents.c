@@ -16,11 +16,19 @@
 #define DIRECTORY (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
 #define OVERLAY_ATTRIBUTES "trusted.overlay."
 
+/* The path that was last opened in a layer. Paths come sorted, so the next one is usually below it. */
+struct cursor {
+	char *path; /* NULL: none yet */
+	int fd;     /* -1: the layer has no such directory */
+	bool hides; /* The layer hides that path in lower ones. */
+};
+
 struct stack {
 	const struct str_list *layers;
 	struct map *implied; /* for each layer, the paths that it has no entry for */
 	struct map made;     /* paths in the new layer */
 	char *out;
+	struct cursor *cursors; /* for each layer, and then for the new one */
 };
 
 static int read_implied(const char *layer, struct map *out)
@@ -40,20 +48,34 @@ static bool is_opaque(int dir)
 	return fgetxattr(dir, OVERLAY_ATTRIBUTES "opaque", &value, 1) == 1 && value == 'y';
 }
 
-/* Opens a directory of a layer, and follows no link. -1: it has none. *hides: the layer hides that path in lower ones. */
-static int open_in(const char *layer, const char *path, bool *hides)
+static void cursor_close(struct cursor *c)
 {
-	CLEAN_FREE char *copy = xstrdup(path);
-	int fd = open(layer, DIRECTORY);
-	*hides = false;
-	for (char *rest = copy, *name; fd >= 0 && (name = strsep(&rest, "/"));) {
-		*hides |= name != copy && is_opaque(fd); /* overlayfs ignores the mark on a layer's root */
-		int below = openat(fd, name, DIRECTORY);
-		*hides |= below < 0 && errno != ENOENT;
-		close(fd);
-		fd = below;
+	if (c->path)
+		mesh_clean_close(&c->fd);
+	free(TAKE(c->path));
+}
+
+/* Opens a directory of a layer, and follows no link. -1: it has none. *hides: the layer hides that path in lower ones. */
+static int open_in(const char *layer, struct cursor *c, const char *path, bool *hides)
+{
+	bool at_root = !c->path || !starts_with(path, c->path) || path[strlen(c->path)] != '/';
+	CLEAN_FREE char *copy = xstrdup(at_root ? path : path + strlen(c->path) + 1);
+	if (at_root) {
+		cursor_close(c);
+		*c = (struct cursor){ .fd = open(layer, DIRECTORY) };
 	}
-	return fd;
+
+	for (char *rest = copy, *name; c->fd >= 0 && (name = strsep(&rest, "/")); at_root = false) {
+		c->hides |= !at_root && is_opaque(c->fd); /* overlayfs ignores the mark on a layer's root */
+		int below = openat(c->fd, name, DIRECTORY);
+		c->hides |= below < 0 && errno != ENOENT;
+		close(c->fd);
+		c->fd = below;
+	}
+
+	str_set(&c->path, path);
+	*hides = c->hides;
+	return c->fd < 0 ? -1 : fcntl(c->fd, F_DUPFD_CLOEXEC, 0);
 }
 
 /* A directory in the layers of an image; -1: none. */
@@ -67,7 +89,7 @@ static struct found find(const struct stack *s, const char *path)
 	struct found f = { -1, -1 };
 	bool ends = false;
 	for (size_t i = 0; i < s->layers->n && !ends; i++) {
-		CLEAN_CLOSE int fd = open_in(s->layers->v[i], path, &ends);
+		CLEAN_CLOSE int fd = open_in(s->layers->v[i], &s->cursors[i], path, &ends);
 		bool has_entry = fd >= 0 && !map_has(&s->implied[i], path);
 		if (f.shown < 0)
 			f.shown = TAKE_FD(fd);
@@ -135,7 +157,7 @@ static int dress(const struct stack *s, const char *path)
 	struct stat st;
 	bool hides;
 	int from = f.described >= 0 ? f.described : f.shown;
-	CLEAN_CLOSE int to = open_in(s->out, path, &hides);
+	CLEAN_CLOSE int to = open_in(s->out, &s->cursors[s->layers->n], path, &hides);
 	int rc = fstat(from, &st) || fchown(to, st.st_uid, st.st_gid) || fchmod(to, st.st_mode & 07777) ||
 	                         futimens(to, (struct timespec[]){ st.st_mtim, st.st_mtim })
 	                 ? -errno
@@ -147,6 +169,7 @@ static int dress(const struct stack *s, const char *path)
 int parents_make(const char *image, const struct str_list *layers)
 {
 	struct stack s = { layers, xcalloc(layers->n, sizeof(*s.implied)), .out = xasprintf("%s/" PARENTS_DIR, image) };
+	s.cursors = xcalloc(layers->n + 1, sizeof(*s.cursors));
 	int rc = 0;
 	for (size_t i = 0; i < layers->n && !rc; i++)
 		rc = read_implied(layers->v[i], &s.implied[i]);
@@ -160,6 +183,9 @@ int parents_make(const char *image, const struct str_list *layers)
 			rc = dress(&s, e->key);
 	for (size_t i = 0; i < layers->n; i++)
 		map_fini(&s.implied[i]);
+	for (size_t i = 0; i <= layers->n; i++)
+		cursor_close(&s.cursors[i]);
+	free(s.cursors);
 	map_fini(&s.made);
 	free(s.implied);
 	free(s.out);

@@ -72,10 +72,10 @@ static int remove_one(const char *path, const struct stat *, int, struct FTW *)
  */
 static char known[PATH_MAX];
 
-static bool is_whiteout(const char *path)
+static bool is_whiteout(int dir, const char *path)
 {
 	struct stat st;
-	return !lstat(path, &st) && S_ISCHR(st.st_mode) && !st.st_rdev;
+	return !fstatat(dir, path, &st, AT_SYMLINK_NOFOLLOW) && S_ISCHR(st.st_mode) && !st.st_rdev;
 }
 
 static int opaque(const char *dir, char *why)
@@ -83,34 +83,51 @@ static int opaque(const char *dir, char *why)
 	return lsetxattr(*dir ? dir : ".", "trusted.overlay.opaque", "y", 1, 0) ? fail(why, dir) : 0;
 }
 
-static int make_parent(const struct put_rules *r, const char *path, char *why)
+/* path: of the directory; name: its last part; above: the directory that it is in. */
+static int make_parent(const struct put_rules *r, int above, const char *name, const char *path, char *why)
 {
-	if (!mkdir(path, 0755)) {
+	if (!mkdirat(above, name, 0755)) {
 		if (r->directory)
 			r->directory(path, true);
 		return 0;
 	}
 	if (errno != EEXIST)
 		return fail(why, path);
-	if (!r->layer || !is_whiteout(path))
+	if (!r->layer || !is_whiteout(above, name))
 		return 0;
 	return unlink(path) || mkdir(path, 0755) ? fail(why, path) : opaque(path, why);
 }
 
+/* Each directory is looked up in the one above it, because whole paths would take quadratic time. */
+static int make_directories(const struct put_rules *r, char *path, char *why)
+{
+	int above = AT_FDCWD, rc = 0;
+	for (char *name = path, *slash; !rc && (slash = strchr(name, '/')); name = slash + 1) {
+		*slash = 0;
+		rc = make_parent(r, above, name, path, why);
+		int below = rc ? -1 : openat(above, name, O_PATH | O_DIRECTORY | O_CLOEXEC);
+		if (!rc && below < 0)
+			rc = fail(why, path);
+		*slash = '/';
+
+		if (above >= 0)
+			close(above);
+		above = below;
+	}
+	if (above >= 0)
+		close(above);
+	return rc;
+}
+
 static int make_parents(const struct put_rules *r, char *path, char *why)
 {
+	struct stat st;
 	size_t n = strrchr(path, '/') ? (size_t)(strrchr(path, '/') - path) : 0;
 	if (!n || (r->layer && !strncmp(known, path, n) && (!known[n] || known[n] == '/')))
 		return 0;
+
 	snprintf(known, sizeof(known), "%.*s", (int)n, path);
-	for (char *p = path; (p = strchr(p, '/')); p++) {
-		*p = 0;
-		int rc = make_parent(r, path, why);
-		*p = '/';
-		if (rc)
-			return rc;
-	}
-	return 0;
+	return !stat(known, &st) && S_ISDIR(st.st_mode) ? 0 : make_directories(r, path, why);
 }
 
 /* Removes what exists at path. *merge: the entry and what exists are both directories, and nothing was removed. */
@@ -307,7 +324,7 @@ static int put_one(struct put_rules *r, const struct tar_entry *e, char *why)
 	char *base = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
 	if (!rc && r->layer && !strncmp(base, ".wh.", 4))
 		return put_whiteout(path, base, why);
-	bool hides = r->layer && e->type == '5' && is_whiteout(path);
+	bool hides = r->layer && e->type == '5' && is_whiteout(AT_FDCWD, path);
 	if (!rc)
 		rc = make_room(r, e, path, &merge, why);
 	if (!rc && !merge)

@@ -62,6 +62,14 @@ static void sparse_files_are_in_a_build_context(void **)
 	for_each_writer("zstd -f a.tar && PATH= ./mesh-layer extract a.tar.zst out && " SAME_WITH_HOLES);
 }
 
+static void directories_without_entries_are_made(void **)
+{
+	run("deep", f,
+	    "deep=$(printf d/%.0s $(seq 1900)) && rm -rf out && mkdir -p out tree/${deep}e tree/d/f && "
+	    "touch tree/${deep}1 tree/d/f/2 tree/${deep}e/3 && tar -C tree -cf a.tar ${deep}1 d/f/2 ${deep}e/3 && "
+	    "./mesh-layer extract a.tar out && ls out/${deep}1 out/d/f/2 out/${deep}e/3 >/dev/null && rm -rf out tree");
+}
+
 static void a_layer_with_sparse_files_keeps_its_digest(void **)
 {
 	for_each_writer(
@@ -272,6 +280,7 @@ int main(void)
 		cmocka_unit_test(a_layer_with_sparse_files_keeps_its_digest),
 		cmocka_unit_test(the_members_of_an_image_archive_may_be_sparse),
 		cmocka_unit_test(attributes_and_old_times_are_copied_in),
+		cmocka_unit_test(directories_without_entries_are_made),
 		cmocka_unit_test(zstd_needs_no_program),
 		cmocka_unit_test(a_missing_program_is_named_with_its_package),
 		cmocka_unit_test(wrong_records_are_refused),
