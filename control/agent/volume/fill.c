@@ -18,9 +18,19 @@
 #define PARTIAL "/../filling"
 #define WHOLE "/../filled"
 
+/*
+ * cp runs in the source, because a path through /proc for each file is slow. It gets no search paths: a
+ * relative one would lead to the image's programs and libraries.
+ */
 static int copy_tree(const char *volume, const char *from, const char *to, struct mesh_err *err)
 {
-	int rc = spawn_run(&(struct spawn){ .argv = (const char *[]){ "cp", "-a", "--", from, to, NULL } }, -1);
+	CLEAN_FREE char *target = *to == '/' ? xstrdup(to) : xasprintf("/proc/%d/cwd/%s", getpid(), to);
+	/* Without these, cp maps and unmaps its buffer for each file that it copies to another file system. */
+	static const char *const env[] = { "MALLOC_MMAP_THRESHOLD_=1048576", "MALLOC_TRIM_THRESHOLD_=4194304", NULL };
+	const struct spawn cp = { .argv = (const char *[]){ "/bin/cp", "-a", "--", ".", target, NULL },
+		                  .env = env,
+		                  .cwd = from };
+	int rc = spawn_run(&cp, -1);
 	return rc ? mesh_fail(err, MESH_E_RUNTIME,
 	                      "volume %s: copy from the image failed (cp: %d; volume-nocopy goes without)", volume, rc)
 	          : 0;
