@@ -46,6 +46,7 @@ enum dp_report_kind {
 	DP_SILENT,      /* node: new connections avoid its tasks from now on (probed is DP_ANSWER_NONE), or no longer */
 	DP_INGRESS_PORTS, /* task; text: the TCP ports that accept on its ingress address (substitutes.h), or "none" */
 	DP_PORT_FAULTS,   /* task; faults: its ports that are open or at fault, while its service has other tasks */
+	DP_FLOWS_OPEN,    /* task; text: what DP_FLOWS_ENDED waits for, as "2 connections of scraper.1" */
 	DP_PROXIED,       /* answers each dp_set_proxied, when the kernel has its list */
 };
 
@@ -321,6 +322,7 @@ void dp_add_refused(struct dp *d, struct dp_refused_list *list);
 void dp_watch_listen(struct dp *d, task_id task, const struct dp_port *ports, size_t n);
 /*
  * Sends DP_FLOWS_ENDED once no connection to the task is open, or after two seconds when no other task takes new ones.
+ * After a second of waiting, it sends DP_FLOWS_OPEN every two seconds.
  */
 void dp_watch_flows(struct dp *d, task_id task);
 /*

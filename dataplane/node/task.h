@@ -39,6 +39,7 @@ struct task_watch {
 	bool eager;                       /* clients or a warning depend on when it listens */
 	int64_t poll_at, poll_every;
 	int64_t watched_at, heard_at, flows_at; /* first watch, answer of a port, watch of flows */
+	int64_t tell_at;                        /* of the next DP_FLOWS_OPEN */
 	bool serves, late;                      /* as last reported, with listens and said */
 	struct dp_listeners listens;
 	char said[SILENT_MAX];

@@ -89,6 +89,10 @@ static void begin_kill(struct tk *t, struct tk_actions *out)
 
 static void begin_stop(struct tk *t, struct tk_actions *out, int64_t grace_ms)
 {
+	if (t->awaits_flows)
+		status(t, out, t->state, "stopping");
+	t->awaits_flows = false;
+
 	act(out, TK_A_HEALTH_STOP);
 	if (grace_ms <= 0) {
 		begin_kill(t, out);
@@ -504,6 +508,12 @@ void tk_step(struct tk *t, const struct tk_event *e, struct tk_actions *out)
 		break;
 	case TK_LISTENING:
 		on_listening(t, e, out);
+		break;
+	case TK_FLOWS_OPEN:
+		if (t->phase != TK_FLOWS)
+			break;
+		t->awaits_flows = true;
+		status(t, out, t->state, e->text ?: "");
 		break;
 	case TK_FLOWS_ENDED:
 		if (t->phase == TK_FLOWS)

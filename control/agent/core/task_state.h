@@ -45,8 +45,9 @@ enum tk_event_kind {
 	TK_STARTED,
 	TK_HEALTHY,
 	TK_UNHEALTHY,
-	TK_OVERDUE,   /* it has reached its time limit; text: that limit */
-	TK_LISTENING, /* serves; text: warning about ports without a listener */
+	TK_OVERDUE,    /* it has reached its time limit; text: that limit */
+	TK_LISTENING,  /* serves; text: warning about ports without a listener */
+	TK_FLOWS_OPEN, /* text: the status message that says whose they are */
 	TK_FLOWS_ENDED,
 	TK_ENDED, /* its program has ended and left connections; TK_EXIT follows TK_A_RELEASE */
 	TK_DELIVERED,
@@ -138,6 +139,7 @@ struct tk {
 	bool timed_out;
 	char overdue[32];           /* It was stopped at this time limit. The text is empty otherwise. */
 	bool awaits_mount;          /* and has reported that */
+	bool awaits_flows;          /* and has reported that */
 	char silent[TK_SILENT_MAX]; /* warning in the status while it runs */
 };
 

@@ -455,6 +455,14 @@ void agent_port_faults(struct agent *a, const char *task, const struct dp_port_s
 		atask_report(t);
 }
 
+void agent_flows_open(struct agent *a, const char *task, const char *what)
+{
+	struct atask *t = map_get(&a->tasks, task);
+	CLEAN_FREE char *message = xasprintf("waiting for %s", what);
+	if (t && !streq(t->rec.task.status.message, message))
+		atask_event(t, &(struct tk_event){ .kind = TK_FLOWS_OPEN, .text = message });
+}
+
 void agent_flows_ended(struct agent *a, const char *task)
 {
 	struct atask *t = map_get(&a->tasks, task);

@@ -34,6 +34,8 @@ void agent_ingress_ports(struct agent *a, const char *task, const char *ports);
 void agent_ingress_note(struct agent *a, const char *task, const char *word);
 /* ports: as in DP_PORT_FAULTS. */
 void agent_port_faults(struct agent *a, const char *task, const struct dp_port_state *ports);
+/* what: as in DP_FLOWS_OPEN. */
+void agent_flows_open(struct agent *a, const char *task, const char *what);
 void agent_flows_ended(struct agent *a, const char *task);
 void agent_delivered(struct agent *a, const char *task);
 

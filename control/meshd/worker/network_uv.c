@@ -169,7 +169,8 @@ static void on_report(struct network *n, struct dp_report *r)
 {
 	struct meshd *m = n->m;
 	bool of_task = r->kind == DP_ATTACHED || r->kind == DP_LISTENING || r->kind == DP_INGRESS_PORTS ||
-	               r->kind == DP_PORT_FAULTS || r->kind == DP_FLOWS_ENDED || r->kind == DP_DELIVERED;
+	               r->kind == DP_PORT_FAULTS || r->kind == DP_FLOWS_OPEN || r->kind == DP_FLOWS_ENDED ||
+	               r->kind == DP_DELIVERED;
 	if (of_task && !m->agent) /* the daemon stops; the next one asks again */
 		return;
 
@@ -198,6 +199,9 @@ static void on_report(struct network *n, struct dp_report *r)
 		break;
 	case DP_PORT_FAULTS:
 		agent_port_faults(m->agent, r->task.s, r->faults);
+		break;
+	case DP_FLOWS_OPEN:
+		agent_flows_open(m->agent, r->task.s, r->text);
 		break;
 	case DP_FLOWS_ENDED:
 		agent_flows_ended(m->agent, r->task.s);

@@ -9,6 +9,7 @@
 #include "base/os/log.h"
 #include "dataplane/node/peer.h"
 #include "dataplane/node/sockets.h"
+#include "dataplane/parts/listeners/clients.h"
 #include "dataplane/parts/listeners/delivery.h"
 #include "dataplane/parts/listeners/on_host.h"
 #include "dataplane/parts/listeners/proxy.h"
@@ -25,7 +26,9 @@
 #define EAGER_NS (60 * NS_PER_SEC)        /* no task waits longer for a listener */
 #define LATE_NS (5 * NS_PER_SEC)          /* until silent ports are reported as late */
 #define ALONE_NS (2 * NS_PER_SEC)         /* for open requests, when no other task takes new ones */
-#define SESSION_IN_USE_S 3                /* A task that stops waits for a UDP session until it pauses for so long. */
+#define TELL_AFTER_NS NS_PER_SEC
+#define TELL_EVERY_NS (2 * NS_PER_SEC) /* Each new text is a write to the managers' store. */
+#define SESSION_IN_USE_S 3             /* A task that stops waits for a UDP session until it pauses for so long. */
 /* States in which data or a FIN may still have to reach the peer. In FIN_WAIT2 and TIME_WAIT all is acknowledged. */
 #define OPEN_STATES                                                                                                    \
 	(1u << TCP_ESTABLISHED | 1u << TCP_SYN_RECV | 1u << TCP_FIN_WAIT1 | 1u << TCP_CLOSE_WAIT |                     \
@@ -77,6 +80,7 @@ void listeners_watch_flows(struct node *node, const task_id *task, int64_t now)
 	stopping_refuse_nothing(node, t);
 	t->watch.flows = true;
 	t->watch.flows_at = now;
+	t->watch.tell_at = now + TELL_AFTER_NS;
 	start_polling(t, now);
 }
 
@@ -264,13 +268,12 @@ static bool serves(const struct dp_task *t, const struct sd_socks *listening, ui
 }
 
 /*
- * Those whose peer has left the network do not count: nobody would acknowledge their end. Neither do those between
+ * Lists the connections that a stop waits for. Those whose peer has left the network do not count: nobody would acknowledge their end. Neither do those between
  * members, which stay open as long as both run.
  */
-static size_t open_connections(const struct node *node, const struct dp_task *t)
+static int open_connections(const struct node *node, const struct dp_task *t, struct sd_socks *out)
 {
 	struct sd_socks listening = { 0 }, socks = { 0 };
-	size_t n = 0;
 
 	int rc = sd_dump(t->sd, IPPROTO_TCP, 1u << TCP_LISTEN, &listening);
 	if (!rc)
@@ -278,18 +281,26 @@ static size_t open_connections(const struct node *node, const struct dp_task *t)
 	if (rc)
 		log_debug("sock_diag task=%s error=%s", t->id.s, mesh_code_text(rc));
 	for (size_t i = 0; i < socks.len; i++)
-		n += !is_loopback(&socks.data[i].local) && serves(t, &listening, socks.data[i].port) &&
-		     !peer_gone_from(node, t, &socks.data[i].peer) &&
-		     !peer_is_fellow_member(node, t, &socks.data[i].peer);
+		if (!is_loopback(&socks.data[i].local) && serves(t, &listening, socks.data[i].port) &&
+		    !peer_gone_from(node, t, &socks.data[i].peer) &&
+		    !peer_is_fellow_member(node, t, &socks.data[i].peer))
+			vec_push(out, socks.data[i]);
 	vec_fini(&listening);
 	vec_fini(&socks);
-	return rc ? 1 : n;
+	return rc;
 }
 
 static bool has_session(struct node *node, const struct dp_task *t)
 {
 	/* One socket is the resolver's. */
 	return sd_inuse(t->pid).udp > 1 && node->driver->has_session(node, t, SESSION_IN_USE_S);
+}
+
+static void tell_clients(const struct node *node, struct dp_task *t, const struct sd_socks *connections, int64_t now)
+{
+	CLEAN_FREE char *text = connections->len ? clients_describe(node, connections) : xstrdup("a UDP session");
+	t->watch.tell_at = now + TELL_EVERY_NS;
+	node_report_task(node, DP_FLOWS_OPEN, &t->id, 0, text);
 }
 
 static void poll_flows(struct listeners_part *self, struct dp_task *t)
@@ -305,8 +316,12 @@ static void poll_flows(struct listeners_part *self, struct dp_task *t)
 	             !nobody_follows(&node->desired, &t->id) && !sleep_takes(self->sleep, t);
 
 	if (!alone) {
-		bool open = open_connections(node, t) || has_session(node, t);
+		CLEAN_VEC struct sd_socks connections = { 0 };
+		int rc = open_connections(node, t, &connections);
+		bool open = rc || connections.len || has_session(node, t);
 		sockets_walked(node, began);
+		if (open && !rc && began >= t->watch.tell_at)
+			tell_clients(node, t, &connections, began);
 		if (open)
 			return;
 	}

@@ -7,11 +7,13 @@ The demo server exits at once on SIGTERM and breaks open connections. It listens
 """
 import os
 import signal
+import socket
 import time
 
 import pytest
 
 from meshlab import IMAGE, IMAGE2, wait_for
+from nshttp import entered
 
 MIX = ["new:80", "new:20:200", "keep:40:9:2000", "udp:40"]
 
@@ -61,6 +63,26 @@ def test_connections_that_rest_through_changes(lab):
         lab.wait_running("web", n, 60)
         known(lab, n)
     check_nothing_failed(load.stop(100))
+
+
+def test_a_stop_says_whose_connections_it_waits_for(lab):
+    lab.meshctl(1, "network", "create", "-d", "overlay", "blue")
+    task, = lab.create("--name", "web", "--network", "blue", "-p", "8080:8000", "--stop-grace-period", "5m", IMAGE)
+    scraper, = lab.create("--name", "scraper", "--network", "blue", IMAGE)
+    address, = (n["Addresses"][0].split("/")[0] for n in task["NetworksAttachments"] if n["Network"]["Spec"]["Name"] == "blue")
+    with entered(lab.netns(0)):
+        outside = socket.create_connection((lab.addr(1), 8080), 20)
+    with entered(f"/proc/{scraper['Status']['ContainerStatus']['PID']}/ns/net"):
+        inside = socket.create_connection((address, 8000), 20)
+
+    with outside, inside:
+        lab.meshctl(1, "service", "scale", "-d", "web=0")
+        said = f"waiting for 2 connections of {lab.client_addr}, scraper.1"
+        wait_for(lambda: lab.get(1, f"/tasks/{task['ID']}")["Status"]["Message"] == said, 10, said)
+        for s in outside, inside:
+            s.sendall(b"GET / HTTP/1.1\r\nHost: web\r\n\r\n")
+            assert s.recv(4096).startswith(b"HTTP/1.1 200")
+    wait_for(lambda: not lab.tasks("web"), 10, "the task to end")
 
 
 def test_crash_costs_what_was_open(lab):
