@@ -188,6 +188,12 @@ bench-release: deps ## a stack of SERVICES (100) services is created and updated
 run-bench-release: all images
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/release.py
 
+.PHONY: bench-waits
+bench-waits: deps ## stats, logs, volumes, many mounts and updates at a usual size and at ten times that, beside docker's client (ROUNDS=3 WORD="logs files")
+	$(THEN) run-bench-waits
+run-bench-waits: all images
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/waits.py $(WORD)
+
 .PHONY: bench-builds
 bench-builds: deps bench-peers ## DNS, writes, an image between nodes and memory, beside another build (OTHER=path/to/build ROUNDS=5)
 	$(THEN) run-bench-builds

@@ -195,6 +195,13 @@ def release(r: Any, out: str) -> None:
     measured_or_left_out("docker", r["seconds"].get("docker"), out)
 
 
+@short("waits", ROUNDS=1, SCALE=0.02, GRACE="500ms", MONITOR="100ms")
+def waits(r: Any, out: str) -> None:
+    assert len([row for row in r["rows"] if row["client"] == "meshctl"]) == 14
+    positive((row[size] for row in r["rows"] for size in ("usual", "tenfold")), "s", "client_cpu_s")
+    measured_or_left_out("docker", any(row["client"] == "docker" for row in r["rows"]), out)
+
+
 @short("watch", SERVICES=2, ROUNDS=1, SECONDS=1)
 def watch(r: Any, out: str) -> None:
     assert r["percent"]["off"][0] > 0 and r["percent"]["on"][0] > 0
