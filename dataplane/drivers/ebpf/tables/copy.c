@@ -120,6 +120,8 @@ static void copy_entry(void *arg, const void *old_key, const void *old_value)
 	if (was_copied(c, &x))
 		return;
 	conversion_apply(&c->keys, old_key, key);
+	if (c->table != NO_TABLE)
+		lifetime_inherit(c->table, value);
 	renumber_at(key, c->at.key_service, r->service, r->n_services);
 	renumber_at(value, c->at.backend, r->backend, r->n_backends);
 	renumber_at(value, c->at.second, r->backend, r->n_backends);

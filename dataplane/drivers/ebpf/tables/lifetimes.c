@@ -96,6 +96,17 @@ bool lifetime_is_over(const struct lifetime_entry *x, int64_t now, int64_t unkno
 	return now - (seen ? seen : unknown) - LAG_NS > idle_limit(x);
 }
 
+void lifetime_inherit(unsigned table, void *value)
+{
+	unsigned t = table % TABLE_MAX;
+	if (t != TABLE_UDP_FLOWS && t != TABLE_UDP_VIP_FLOWS)
+		return;
+
+	struct abi_flow *flow = value;
+	if (flow->flags & FLOW_SINGLE)
+		flow->flags |= FLOW_ANSWERED;
+}
+
 bool lifetime_other_direction(const struct lifetime_entry *x, union lifetime_key *out)
 {
 	switch (x->table % TABLE_MAX) {

@@ -26,5 +26,7 @@ bool lifetime_is_crowded(unsigned table, uint64_t used, uint32_t size);
 int64_t lifetime_seen(const struct lifetime_entry *x);
 /* unknown: the time that counts for an entry that has none. */
 bool lifetime_is_over(const struct lifetime_entry *x, int64_t now, int64_t unknown);
+/* Adapts a value that a hand-over copies. The old build may not have noted answers, so a single exchange counts as answered. */
+void lifetime_inherit(unsigned table, void *value);
 /* Finds the key of the flow's other direction, with which the entry stays. False: its flow has only one entry. */
 bool lifetime_other_direction(const struct lifetime_entry *x, union lifetime_key *out);

@@ -38,6 +38,20 @@ static void datagrams_last_as_long_as_in_conntrack(void **)
 	assert_in_range(ends_after(TABLE_UDP_SOCKS, NULL, &(struct abi_sock){ .seen = SEEN }), 180, 185);
 }
 
+static void a_copied_exchange_lasts_as_an_answered_one(void **)
+{
+	struct abi_flow single = { .seen_ns = SEEN_NS, .flags = FLOW_SINGLE };
+	struct abi_flow stream = { .seen_ns = SEEN_NS };
+	struct abi_flow closing = { .flags = FLOW_FIN_CLIENT };
+
+	lifetime_inherit(ABI_OVERFLOW(TABLE_UDP_FLOWS), &single);
+	assert_in_range(ends_after(TABLE_UDP_FLOWS, NULL, &single), 180, 185);
+	lifetime_inherit(TABLE_UDP_FLOWS, &stream);
+	assert_false(abi_is_session(&stream));
+	lifetime_inherit(TABLE_FLOWS, &closing);
+	assert_int_equal(closing.flags, FLOW_FIN_CLIENT);
+}
+
 static void an_answered_exchange_is_a_session_while_its_table_has_room(void **)
 {
 	const struct abi_flow answered = { .seen_ns = SEEN_NS, .flags = FLOW_SINGLE | FLOW_ANSWERED };
@@ -98,6 +112,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(datagrams_last_as_long_as_in_conntrack),
+		cmocka_unit_test(a_copied_exchange_lasts_as_an_answered_one),
 		cmocka_unit_test(an_answered_exchange_is_a_session_while_its_table_has_room),
 		cmocka_unit_test(connections_do_not_end_by_time),
 		cmocka_unit_test(a_client_ends_with_its_affinity),
