@@ -50,6 +50,7 @@ class Computer(Machine):
         (self.folder / "bin/systemctl").write_text(SYSTEMCTL)
         (self.folder / "bin/systemctl").chmod(0o755)
         self.going = self.folder / "going"  # exists from the order to shut down until the machine is back in its cluster
+        self.started_build = build  # Its data plane is that of this build.
         network.machines.append(self)
 
     def takes_clients(self) -> bool:
@@ -113,6 +114,7 @@ class Computer(Machine):
             self.daemon = self.network.popen(self.inside("sh", "-c", 'SYSTEMD_EXEC_PID=$$ exec "$@"', "-", *argv),
                                              stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=env)
         self.wait_started()
+        self.started_build = self.build
 
     def daemon_pid(self) -> int:
         assert self.daemon

@@ -49,7 +49,7 @@ class Sessions:
         six = False
         while not self.ended.wait(1):
             node, six = self.site.managers[k], self.site.ipv6 and not six
-            if node.takes_clients() and all(other.build == self.build for other in self.site.nodes):
+            if node.takes_clients() and all(other.started_build == self.build for other in self.site.nodes):
                 self.hold(stack, node, six, udp)
 
     def hold(self, stack: Stack, node: Computer, six: bool, udp: bool) -> None:
