@@ -526,7 +526,7 @@ static bool slot_done(struct reconcile *rec, const struct slot *s)
 {
 	if (!s->good || !counts(rec, s->good->t) || update_lets_load(rec, s->good->t) || readiness_awaited(rec, s))
 		return false;
-	if (!of_this_update(rec, s->good->t) || (rec->config->failure_action == MD_FAILURE_CONTINUE && !s->failed))
+	if (!of_this_update(rec, s->good->t))
 		return true;
 	int64_t until = (int64_t)(intptr_t)map_get(&rec->m->up, s->good->t->meta.id) + monitor_of(rec->config);
 	if (until > rec->orch->now)

@@ -95,6 +95,7 @@ static void submit(const char *text)
 #define NOWHERE ",'Placement':{'Constraints':['node.hostname==nowhere']}"
 #define PORT ",'EndpointSpec':{'Ports':[{'TargetPort':80,'PublishedPort':80}]}"
 #define HOUR ",'UpdateConfig':{'Monitor':3600000000000}"
+#define GO_ON ",'UpdateConfig':{'FailureAction':'continue'}"
 #define UNDO ",'UpdateConfig':{'FailureAction':'rollback'}"
 
 struct row {
@@ -135,6 +136,8 @@ static const struct row rows[] = {
 	{ "an update with tasks to replace", { SPEC("a", GLOBAL) }, 9, SPEC("b", GLOBAL), 2, CHANGE_RUNNING },
 	{ "an update is watched", { SPEC("a", "") }, 9, SPEC("b", ""), 3, CHANGE_VERIFYING },
 	{ "an update", { SPEC("a", "") }, 9, SPEC("b", ""), 7, CHANGE_COMPLETED },
+	{ "an update that would tolerate failures is watched", { SPEC("a", "") }, 9, SPEC("b", GO_ON), 3, CHANGE_VERIFYING },
+	{ "such an update", { SPEC("a", "") }, 9, SPEC("b", GO_ON), 7, CHANGE_COMPLETED },
 	{ "an update that fails", { SPEC("a", "") }, 9, SPEC("bad", ""), 2, CHANGE_PAUSED, "service update paused: " },
 	{ "an update that is undone", { SPEC("a", "") }, 9, SPEC("bad", UNDO), 20, CHANGE_ROLLED_BACK, "a new task has failed: exit 3" },
 	{ "a label after such an update", { SPEC("a", ""), SPEC("bad", UNDO) }, 3, SPEC("a", LABEL("a", "b")), 20, CHANGE_COMPLETED },
@@ -149,6 +152,7 @@ static const struct row rows[] = {
 
 	{ "a step is watched", {}, 0, SPEC("a", ""), 3, CHANGE_VERIFYING, .is_release = true },
 	{ "a step completes", {}, 0, SPEC("a", ""), 7, CHANGE_COMPLETED, .is_release = true },
+	{ "a step that would tolerate failures is watched", { SPEC("a", "") }, 9, SPEC("b", GO_ON), 3, CHANGE_VERIFYING, .is_release = true },
 	{ "a step stalls", {}, 0, TASK("a", NOWHERE, ""), 320, CHANGE_FAILED, "no progress", .is_release = true },
 	{ "a step is undone", { SPEC("a", "") }, 9, SPEC("bad", UNDO), 20, CHANGE_ROLLED_BACK, .is_release = true },
 	{ "a step is superseded", {}, 0, SPEC("a", ""), 1, CHANGE_SUPERSEDED, "release 2", .is_release = true, .next = SPEC("b", "") },
