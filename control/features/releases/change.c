@@ -184,7 +184,7 @@ static void watch_tasks(const struct store *s, const struct md_service *svc, con
 	int64_t monitor = rollout_monitor(svc);
 	int64_t began = MAX(q->since, MAX(a.started_at, a.stopped_at));
 	bool carried_out = q->delivered && !a.stopped_at;
-	bool kept_tasks = !a.has_new_task && !a.has_recent_end;
+	bool kept_tasks = !c->rollout.wanted || (!a.has_new_task && !a.has_recent_end);
 	bool young = !has_passed(MIN(monitor, YOUNG_NS), a.started_at, q->now);
 
 	bool watched = has_passed(carried_out ? monitor : MAX(monitor, DELIVERY_NS), began, q->now);
@@ -212,11 +212,24 @@ static void watch_tasks(const struct store *s, const struct md_service *svc, con
 	}
 }
 
+/* An update and a step of a release complete without regard to the tasks that are still stopping. */
+static void await_surplus(const struct store *s, const struct md_service *svc, const struct change_query *q,
+                          struct service_change *c)
+{
+	if (c->state != CHANGE_COMPLETED || c->rollout.job || has_passed(rollout_monitor(svc), q->since, q->now))
+		return;
+
+	if (activity_of(s, svc, q->since).stopped_at)
+		set_state(c, CHANGE_VERIFYING, "Waiting until the surplus tasks have ended");
+}
+
 /* ---- services ---- */
 
 static bool all_run(const struct md_service *svc, const struct rollout *o)
 {
 	if (update_runs(svc) && (o->unfinished || update_wait_of(svc)))
+		return false;
+	if (!o->wanted && o->unfinished)
 		return false;
 	return rollout_converged(o) && o->running <= o->wanted;
 }
@@ -253,6 +266,7 @@ static void judge_service(const struct store *s, const struct md_service *svc, c
 	else
 		set_state(c, CHANGE_RUNNING, "%s", rollout_obstacle(o));
 
+	await_surplus(s, svc, q, c);
 	if (c->state == CHANGE_COMPLETED && is_undone(svc, q))
 		set_failure(c, CHANGE_ROLLED_BACK, "service update rolled back", "a new task has failed");
 }
@@ -376,5 +390,7 @@ struct service_change change_of(const struct store *s, const struct md_service *
 		set_state(&c, CHANGE_SUPERSEDED, "release %" PRIu64 " has superseded this one", newest->number);
 	else
 		set_state(&c, CHANGE_FAILED, "it is not part of release %" PRIu64, q.release);
+
+	await_surplus(s, svc, &q, &c);
 	return c;
 }

@@ -38,6 +38,12 @@ static void run(int seconds)
 		while (world_obey(&w) + end_a_task());
 }
 
+static void run_leader(int seconds)
+{
+	for (int i = 0; i < seconds; i++, w.now += NS_PER_SEC)
+		world_settle(&w);
+}
+
 /* In the text, ' stands for ". */
 static json_t *parse(const char *text)
 {
@@ -107,6 +113,7 @@ struct row {
 	enum change_state state;
 	const char *message;
 	bool undelivered;
+	bool slow_nodes; /* After the change, no task starts or stops. */
 	bool is_release;
 	const char *next; /* A newer release has this spec. */
 };
@@ -130,6 +137,11 @@ static const struct row rows[] = {
 	{ "a label on a young task", { SPEC("a", HOUR) }, 1, SPEC("a", HOUR LABEL("a", "b")), 2, CHANGE_VERIFYING, "just started" },
 	{ "fewer replicas before the leader's step", { SPEC("a", REPLICAS(3)) }, 9, SPEC("a", REPLICAS(1)), 0, CHANGE_RUNNING },
 	{ "fewer replicas", { SPEC("a", HOUR REPLICAS(3)) }, 9, SPEC("a", HOUR REPLICAS(1)), 1, CHANGE_COMPLETED },
+	{ "no replicas and a new image, before the leader's step", { SPEC("a", "") }, 9, SPEC("b", REPLICAS(0)), 0, CHANGE_RUNNING },
+	{ "no replicas and a new image", { SPEC("a", HOUR) }, 9, SPEC("b", HOUR REPLICAS(0)), 1, CHANGE_COMPLETED },
+	{ "the same while the task stops", { SPEC("a", "") }, 9, SPEC("b", REPLICAS(0)), 2, CHANGE_VERIFYING, "have ended", .slow_nodes = true },
+	{ "a task that does not stop holds up until the monitor time", { SPEC("a", "") }, 9, SPEC("b", REPLICAS(0)), 5, CHANGE_COMPLETED, .slow_nodes = true },
+	{ "no replicas after a paused update", { SPEC("a", REPLICAS(2)), SPEC("bad", REPLICAS(2)) }, 9, SPEC("bad", REPLICAS(0)), 2, CHANGE_VERIFYING, "have ended", .slow_nodes = true },
 	{ "more replicas", { SPEC("a", HOUR) }, 9, SPEC("a", HOUR REPLICAS(2)), 99, CHANGE_VERIFYING, "watching for 1h" },
 
 	{ "an update before the leader's step", { SPEC("a", "") }, 9, SPEC("b", ""), 0, CHANGE_RUNNING },
@@ -153,6 +165,7 @@ static const struct row rows[] = {
 	{ "a step is watched", {}, 0, SPEC("a", ""), 3, CHANGE_VERIFYING, .is_release = true },
 	{ "a step completes", {}, 0, SPEC("a", ""), 7, CHANGE_COMPLETED, .is_release = true },
 	{ "a step that would tolerate failures is watched", { SPEC("a", "") }, 9, SPEC("b", GO_ON), 3, CHANGE_VERIFYING, .is_release = true },
+	{ "a step to no replicas while the task stops", { SPEC("a", "") }, 9, SPEC("a", REPLICAS(0)), 2, CHANGE_VERIFYING, "have ended", .slow_nodes = true, .is_release = true },
 	{ "a step stalls", {}, 0, TASK("a", NOWHERE, ""), 320, CHANGE_FAILED, "no progress", .is_release = true },
 	{ "a step is undone", { SPEC("a", "") }, 9, SPEC("bad", UNDO), 20, CHANGE_ROLLED_BACK, .is_release = true },
 	{ "a step is superseded", {}, 0, SPEC("a", ""), 1, CHANGE_SUPERSEDED, "release 2", .is_release = true, .next = SPEC("b", "") },
@@ -174,7 +187,10 @@ static bool has_expected_state(const struct row *row)
 	change(row->spec);
 	if (row->is_release)
 		query.release = release_newest(w.s, "s")->number;
-	run(row->seconds);
+	if (row->slow_nodes)
+		run_leader(row->seconds);
+	else
+		run(row->seconds);
 	if (row->next)
 		deploy(row->next);
 
