@@ -267,8 +267,13 @@ static void judge_service(const struct store *s, const struct md_service *svc, c
 		set_state(c, CHANGE_RUNNING, "%s", rollout_obstacle(o));
 
 	await_surplus(s, svc, q, c);
-	if (c->state == CHANGE_COMPLETED && is_undone(svc, q))
-		set_failure(c, CHANGE_ROLLED_BACK, "service update rolled back", "a new task has failed");
+	if (c->state != CHANGE_COMPLETED || !is_undone(svc, q))
+		return;
+
+	/* An automatic rollback leaves no previous spec, but a later change does. */
+	bool requested = svc->previous_spec && !o->failure;
+	set_failure(c, CHANGE_ROLLED_BACK, "service update rolled back",
+	            requested ? "another client has asked for that" : "a new task has failed");
 }
 
 /* ---- jobs ---- */

@@ -215,8 +215,31 @@ static void each_change_has_its_state(void **)
 	assert_int_equal(wrong, 0);
 }
 
+static void another_clients_rollback_blames_no_task(void **)
+{
+	world_open(&w, 1);
+	world_add_node(&w, "n1");
+	submit(SPEC("a", ""));
+	run(9);
+
+	int64_t since = w.now;
+	submit(SPEC("b", ""));
+	run(2);
+	submit(NULL);
+	run(9);
+
+	const struct service_change c =
+		change_of(w.s, web(), (struct change_query){ .since = since, .delivered = true, .now = w.now });
+	assert_int_equal(c.state, CHANGE_ROLLED_BACK);
+	assert_string_equal(c.message, "service update rolled back: another client has asked for that");
+	world_close(&w);
+}
+
 int main(void)
 {
-	const struct CMUnitTest tests[] = { cmocka_unit_test(each_change_has_its_state) };
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(each_change_has_its_state),
+		cmocka_unit_test(another_clients_rollback_blames_no_task),
+	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
