@@ -382,6 +382,12 @@ void admission_swap_specs(struct md_service *s)
 static int go_back(const struct admission *a, struct md_service *sv, const struct md_service *old, struct mesh_err *err)
 {
 	admission_swap_specs(sv);
+	/* A job only runs again, so no updater would end its rollback. */
+	if (is_job(sv)) {
+		free(sv->update_status->message);
+		free(TAKE(sv->update_status));
+	}
+
 	/* The previous spec may name objects that are gone, or ports that another service has by now. */
 	struct admission back = *a;
 	back.rolls_back = true;

@@ -235,11 +235,27 @@ static void another_clients_rollback_blames_no_task(void **)
 	world_close(&w);
 }
 
+static void a_jobs_rollback_does_not_last(void **)
+{
+	world_open(&w, 1);
+	world_add_node(&w, "n1");
+	submit(SPEC("once", JOB));
+	submit(TASK("bad", ONCE, JOB));
+	run(9);
+	submit(NULL);
+	run(9);
+
+	assert_int_equal(change_of(w.s, web(), (struct change_query){ .now = w.now }).state, CHANGE_COMPLETED);
+	assert_null(web()->update_status);
+	world_close(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(each_change_has_its_state),
 		cmocka_unit_test(another_clients_rollback_blames_no_task),
+		cmocka_unit_test(a_jobs_rollback_does_not_last),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
