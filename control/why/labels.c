@@ -3,6 +3,7 @@
 #include "control/why/inquiry.h"
 
 #include "control/model/labels/idle_labels.h"
+#include "control/model/labels/labels.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 
@@ -22,9 +23,22 @@ static void tell_service_label(struct inquiry *q, const struct md_idle_label *l)
 	struct finding *f = add_finding(q, "", l);
 
 	finding_mend(f, "move the label%s", l->open ? ": until then it guards nothing" : "");
-	if (l->place == LABEL_CONTAINER && label_belongs(l->key, LABEL_SERVICE))
-		why_update(q, f, "--container-label-rm %s --label-add %s", why_quote(q, l->key),
-		           why_quotef(q, "%s=%s", l->key, l->value));
+	if (l->place != LABEL_CONTAINER || !label_belongs(l->key, LABEL_SERVICE))
+		return;
+
+	const char *key = why_quote(q, l->key);
+	const char *label = why_quotef(q, "%s=%s", l->key, l->value);
+	bool is_policy = streq(l->key, MD_LABEL_ALLOW_FROM) || streq(l->key, MD_LABEL_ALLOW_TO);
+	CLEAN_VEC struct why_networks networks = why_networks_of(q->s, q->service);
+	if (!is_policy || networks.len) {
+		why_update(q, f, "--container-label-rm %s --label-add %s", key, label);
+		return;
+	}
+
+	finding_mend(f,
+	             "move the label, and put the service on a network of the cluster, since only those have a policy");
+	if (!q->service->spec.task.networks.n)
+		why_update(q, f, "--network-add NETWORK --container-label-rm %s --label-add %s", key, label);
 }
 
 void why_assess_labels(struct inquiry *q)

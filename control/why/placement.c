@@ -214,6 +214,39 @@ static void mend_constraint(struct inquiry *q, struct finding *f, const struct r
 	finding_or(f);
 }
 
+/* The scheduler's reason, which is in the evidence, names the port. Without it the first one in host mode is returned. */
+static const struct md_port *taken_host_port(struct inquiry *q, const struct finding *f)
+{
+	const struct md_port *first = NULL;
+
+	LIST_EACH(&q->service->endpoint.ports, const struct md_port, p) {
+		if (p->mode != MD_PUBLISH_HOST || !p->published)
+			continue;
+
+		for (size_t i = 0; i < f->evidence.n; i++)
+			if (strstr(f->evidence.v[i], why_text(q, ":%u failed", p->published)))
+				return p;
+		first = first ?: p;
+	}
+	return first;
+}
+
+static void mend_host_port(struct inquiry *q, struct finding *f)
+{
+	finding_mend(f, "a port in host mode is there once on each node: ask for fewer tasks, or publish it "
+	                "without mode=host");
+	if (q->running.len && md_service_mode_of(&q->service->spec) == MD_MODE_REPLICATED)
+		finding_command(f, "meshctl service scale %s=%zu", q->name, q->running.len);
+
+	const struct md_port *p = taken_host_port(q, f);
+	if (!p)
+		return;
+
+	const char *protocol = why_protocol_name(p->protocol);
+	why_update(q, f, "--publish-rm %u/%s --publish-add PORT:%u/%s", p->target, protocol, p->target, protocol);
+	finding_or(f);
+}
+
 static void mend_resources(struct inquiry *q, struct finding *f, const struct refusals *nodes)
 {
 	const struct md_resource_requirements *r = q->service->spec.task.resources;
@@ -292,12 +325,7 @@ static void mend_placement(struct inquiry *q, struct finding *f, const struct re
 		why_update(q, f, "--replicas-max-per-node 0");
 		break;
 	case SCHED_HOST_PORT:
-		finding_mend(f, "a port in host mode is there once on each node: ask for fewer tasks, or publish it "
-		                "without mode=host");
-		if (q->running.len && md_service_mode_of(&q->service->spec) == MD_MODE_REPLICATED)
-			finding_command(f, "meshctl service scale %s=%zu", q->name, q->running.len);
-		why_update(q, f, "--publish-rm PORT --publish-add PUBLISHED:TARGET");
-		finding_or(f);
+		mend_host_port(q, f);
 		break;
 	default:
 		mend_node(f, host);
