@@ -13,8 +13,6 @@
 #include "control/why/split.h"
 #include "control/why/task_names.h"
 
-#define ASKED_NS (600 * NS_PER_SEC) /* A task that runs on without the name for so long does not need it. */
-#define LASTS_NS (70 * NS_PER_SEC)  /* A task that has not asked again for so long causes no alarm. */
 #define NAMES_MAX 4
 
 /* ---- who needs a network ---- */
@@ -374,18 +372,21 @@ static bool assess_name(struct inquiry *q, const struct md_task *t, const struct
 }
 
 /* Returns FINDING_OK if the failed lookup no longer matters. */
-static int severity_of_lookup(const struct inquiry *q, const struct md_task *t, int64_t age_ns, bool failing)
+static int severity_of_lookup(const struct inquiry *q, const struct md_task *t, const struct why_name *asked,
+                              bool failing)
 {
 	if (md_task_ended(t))
 		return failing && why_has_current_spec(q, t) ? why_severity_by_tasks(q) : FINDING_OK;
 	if (t->desired_state > MD_TASK_COMPLETE || t->desired_state == MD_TASK_SHUTDOWN)
 		return FINDING_OK;
 
-	if (age_ns >= ASKED_NS)
+	if (asked->age_ns >= WHY_PAUSE_MAX_NS)
 		return FINDING_OK;
 	if (failing)
 		return why_severity_by_tasks(q);
-	return age_ns < LASTS_NS ? FINDING_WARNING : FINDING_INFO;
+
+	struct why_failures f = { .count = asked->count ?: WHY_FAILURES_MIN, .last_ns = asked->age_ns };
+	return why_recurs(f) ? FINDING_WARNING : FINDING_INFO;
 }
 
 enum log_state { LOG_KNOWN, LOG_UNKNOWN };
@@ -408,7 +409,7 @@ static void assess_names(struct inquiry *q, enum log_state state, bool failing, 
 		if (log != state || strs_has(told, asked->name))
 			continue;
 
-		int severity = severity_of_lookup(q, t, asked->age_ns, failing);
+		int severity = severity_of_lookup(q, t, asked, failing);
 		if (severity == FINDING_OK)
 			continue;
 		if (assess_name(q, t, asked, severity))

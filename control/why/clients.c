@@ -7,21 +7,13 @@
 #include "control/why/history.h"
 #include "control/why/inquiry.h"
 
-#define FAILURES_MIN 3
-#define BURST_MS 2000  /* Failures within this time may be one run of a port scanner. */
-#define USUAL_FACTOR 3 /* A series must be so many times longer than those that scanners have caused, */
-#define USUAL_MAX 20   /* which are taken to be no longer than this. */
-
 enum way_to_fail { UNANSWERED, REFUSED, TIMED_OUT, NO_TASK };
 
-/* So many clients have failed in a row. */
 struct harm {
 	enum way_to_fail how;
-	uint64_t count;
-	int64_t last_ns;
+	struct why_failures failures;
 	uint16_t port;
 	const struct md_task *task; /* It has not answered, or it is the caller. */
-	int64_t pause_ns;           /* This is the longest pause between two failures. */
 };
 
 /* ---- successes ---- */
@@ -31,11 +23,6 @@ int64_t why_newer(int64_t a_ns, int64_t b_ns)
 	if (a_ns <= 0 || b_ns <= 0)
 		return MAX(MAX(a_ns, b_ns), 0);
 	return MIN(a_ns, b_ns);
-}
-
-static int64_t age_of(const struct task_outcomes *o, uint64_t at_ms)
-{
-	return at_ms ? MAX(outcome_age_ns(o, at_ms), 1) : 0;
 }
 
 static bool came_after(int64_t success_ns, int64_t failure_ns)
@@ -76,16 +63,6 @@ bool why_used_to(const struct inquiry *q, char *entry)
 
 /* ---- failures ---- */
 
-static bool is_series(const struct outcome_series *s)
-{
-	return s->count >= FAILURES_MIN && s->last_ms - s->first_ms >= BURST_MS;
-}
-
-static int64_t pause_of(const struct outcome_series *s)
-{
-	return (int64_t)MIN(s->gap_ms, UINT32_MAX) * NS_PER_MS;
-}
-
 /* A long poll and a scanner leave without an answer too. */
 static bool answers_others(const struct inquiry *q, const struct md_task *t, int64_t failure_ns)
 {
@@ -95,11 +72,11 @@ static bool answers_others(const struct inquiry *q, const struct md_task *t, int
 /* Failures that recur come before newer ones that do not. */
 static void keep_newest(struct harm *kept, struct harm other)
 {
-	bool recurs = why_recurs(other.last_ns, other.pause_ns);
-	bool kept_recurs = why_recurs(kept->last_ns, kept->pause_ns);
-	bool is_better = recurs == kept_recurs ? other.last_ns < kept->last_ns : recurs;
+	bool recurs = why_recurs(other.failures);
+	bool is_better =
+		recurs == why_recurs(kept->failures) ? other.failures.last_ns < kept->failures.last_ns : recurs;
 
-	if (!kept->count || is_better)
+	if (other.failures.count && (!kept->failures.count || is_better))
 		*kept = other;
 }
 
@@ -108,54 +85,31 @@ static bool has_answered_at(const struct inquiry *q, const struct outcome_port *
 	return p->served_ms || why_used_to(q, history_answers(q->service->meta.id, p->port));
 }
 
+/* A pause of the sum is one of each task. */
+static void add_harm(struct harm *sum, struct harm one)
+{
+	if (sum->failures.count) {
+		one.failures.count += sum->failures.count;
+		one.failures.first_ns = MAX(one.failures.first_ns, sum->failures.first_ns);
+		one.failures.last_ns = MIN(one.failures.last_ns, sum->failures.last_ns);
+		one.failures.pause_ns = MIN(one.failures.pause_ns, sum->failures.pause_ns);
+	}
+	*sum = one;
+}
+
+/* The clients of all tasks also count together in sum, while no task answers. */
 static void find_unanswered(const struct inquiry *q, const struct md_task *t, const struct task_outcomes *o,
-                            struct harm *out)
+                            struct harm *sum, struct harm *out)
 {
 	LIST_EACH(&o->ports, const struct outcome_port, p) {
-		int64_t last_ns = age_of(o, p->unanswered.last_ms);
-		if (!is_series(&p->unanswered) || answers_others(q, t, last_ns) || !has_answered_at(q, p))
+		struct why_failures f = why_failures_of(o, &p->unanswered);
+		if (!f.count || answers_others(q, t, f.last_ns) || !has_answered_at(q, p))
 			continue;
 
-		bool unusual = p->held >= FAILURES_MIN || p->unanswered.count > USUAL_FACTOR * MIN(p->usual, USUAL_MAX);
-		if (unusual)
-			keep_newest(out, (struct harm){ UNANSWERED, p->unanswered.count, last_ns, p->port, t,
-			                                pause_of(&p->unanswered) });
+		keep_newest(out, (struct harm){ UNANSWERED, why_merge_burst(f), p->port, t });
+		if (!came_after(why_answer_age(q), f.first_ns))
+			add_harm(sum, (struct harm){ UNANSWERED, f, p->port, t });
 	}
-}
-
-/* The clients that have left, and whose sockets the tasks of a service still hold. */
-struct hang {
-	int64_t held, first_ns;
-	uint64_t failures;
-	struct harm newest;
-};
-
-static void add_held_clients(const struct inquiry *q, const struct md_task *t, const struct task_outcomes *o,
-                             struct hang *hang)
-{
-	LIST_EACH(&o->ports, const struct outcome_port, p) {
-		int64_t last_ns = age_of(o, p->unanswered.last_ms);
-		if (p->held <= 0 || !has_answered_at(q, p) || came_after(why_answer_age(q), last_ns) ||
-		    answers_others(q, t, last_ns))
-			continue;
-
-		hang->held += p->held;
-		hang->failures += p->unanswered.count;
-		hang->first_ns = MAX(hang->first_ns, age_of(o, p->unanswered.first_ms));
-		keep_newest(&hang->newest, (struct harm){ UNANSWERED, p->unanswered.count, last_ns, p->port, t,
-		                                          pause_of(&p->unanswered) });
-	}
-}
-
-/* The clients of all tasks count together while none answers. */
-static void find_hang(const struct hang *hang, struct harm *out)
-{
-	if (hang->held < FAILURES_MIN || hang->first_ns - hang->newest.last_ns < BURST_MS * NS_PER_MS)
-		return;
-
-	struct harm harm = hang->newest;
-	harm.count = hang->failures;
-	keep_newest(out, harm);
 }
 
 static bool has_started_within(const struct inquiry *q, int64_t ns)
@@ -173,18 +127,15 @@ static void find_failed_calls(const struct inquiry *q, const struct md_task *cal
 	LIST_EACH(&o->calls, const struct outcome_call, c) {
 		if (c->inbound || c->kind != OUTCOME_SERVICE || !streq(c->peer, q->name))
 			continue;
-		if (c->failure == OUTCOME_DROPPED || c->requests || !is_series(&c->failures))
+		if (c->failure == OUTCOME_DROPPED || c->requests)
 			continue;
 		if (!c->answered_ms && !why_used_to(q, history_accepts(q->service->meta.id, c->port)))
 			continue;
 
-		int64_t last_ns = age_of(o, c->failures.last_ms);
-		if (has_started_within(q, last_ns) || came_after(why_answer_age(q), last_ns))
-			continue;
-
-		enum way_to_fail how = c->failure == OUTCOME_REFUSED ? REFUSED : TIMED_OUT;
-		keep_newest(out,
-		            (struct harm){ how, c->failures.count, last_ns, c->port, caller, pause_of(&c->failures) });
+		struct why_failures f = why_failures_of(o, &c->failures);
+		if (!has_started_within(q, f.last_ns) && !came_after(why_answer_age(q), f.last_ns))
+			keep_newest(out, (struct harm){ c->failure == OUTCOME_REFUSED ? REFUSED : TIMED_OUT, f, c->port,
+			                                caller });
 	}
 }
 
@@ -210,25 +161,22 @@ static void find_refusals(const struct inquiry *q, struct harm *out)
 	if (has_serving_task(q) || !used_to_accept(q))
 		return;
 
-	LIST_EACH(&q->facts->clients, const struct why_clients, c)
-		if (streq(c->service.s, q->service->meta.id) && c->third_refused_ns > 0 &&
-		    !came_after(why_answer_age(q), c->third_refused_ns))
-			keep_newest(out, (struct harm){ .how = NO_TASK,
-			                                .count = FAILURES_MIN,
-			                                .last_ns = c->refused_ns,
-			                                .pause_ns = c->third_refused_ns - MAX(c->refused_ns, 0) });
-}
+	LIST_EACH(&q->facts->clients, const struct why_clients, c) {
+		int64_t first_ns = c->third_refused_ns;
+		if (!streq(c->service.s, q->service->meta.id) || first_ns <= 0 ||
+		    came_after(why_answer_age(q), first_ns))
+			continue;
 
-static bool goes_on(const struct harm *h)
-{
-	return h->count && why_recurs(h->last_ns, h->pause_ns);
+		struct why_failures f = { WHY_FAILURES_MIN, first_ns, c->refused_ns, first_ns - MAX(c->refused_ns, 0) };
+		keep_newest(out, (struct harm){ .how = NO_TASK, .failures = f });
+	}
 }
 
 /* The count of the result is 0 if no clients have failed. A service that is meant to have no task has none. */
 static struct harm find_harm(const struct inquiry *q)
 {
 	struct harm harm = { 0 };
-	struct hang hang = { 0 };
+	struct harm sum = { 0 };
 	if (q->job || !q->wanted || q->only)
 		return harm;
 
@@ -237,15 +185,15 @@ static struct harm find_harm(const struct inquiry *q)
 		if (!t || md_task_ended(t) || !md_task_wanted(t))
 			continue;
 
-		if (streq(t->service.s, q->service->meta.id)) {
-			find_unanswered(q, t, &o->of, &harm);
-			add_held_clients(q, t, &o->of, &hang);
-		} else {
+		if (streq(t->service.s, q->service->meta.id))
+			find_unanswered(q, t, &o->of, &sum, &harm);
+		else
 			find_failed_calls(q, t, &o->of, &harm);
-		}
 	}
-	find_hang(&hang, &harm);
-	if (!goes_on(&harm))
+
+	sum.failures = why_merge_burst(sum.failures);
+	keep_newest(&harm, sum);
+	if (!why_recurs(harm.failures))
 		find_refusals(q, &harm);
 	return harm;
 }
@@ -253,19 +201,25 @@ static struct harm find_harm(const struct inquiry *q)
 static bool requests_fail(const struct inquiry *q)
 {
 	int64_t success_ns = request_age(q);
-	uint64_t failures = 0;
+	struct why_failures f = { .last_ns = INT64_MAX };
 
-	LIST_EACH(&q->facts->requests, const struct why_requests, r)
-		if (strcmp(r->service.s, q->service->meta.id) == 0 && r->code / 100 != 4 && !r->answers_others &&
-		    why_recurs(r->failed_ns, r->pause_ns) && !came_after(success_ns, r->failed_ns))
-			failures += r->failures;
-	return failures >= FAILURES_MIN;
+	LIST_EACH(&q->facts->requests, const struct why_requests, r) {
+		if (!r->failures || r->code / 100 == 4 || !streq(r->service.s, q->service->meta.id))
+			continue;
+		bool may_be_poll = !r->code && (r->answers_others || !success_ns);
+		if (may_be_poll || came_after(success_ns, r->failed_ns))
+			continue;
+
+		f.count += r->failures;
+		f.last_ns = MIN(f.last_ns, r->failed_ns);
+		f.pause_ns = MAX(f.pause_ns, r->pause_ns);
+	}
+	return why_recurs(f);
 }
 
 bool why_clients_fail(const struct inquiry *q)
 {
-	struct harm harm = find_harm(q);
-	return requests_fail(q) || goes_on(&harm);
+	return requests_fail(q) || why_recurs(find_harm(q).failures);
 }
 
 /* ---- findings ---- */
@@ -299,8 +253,8 @@ static void tell_harm(struct inquiry *q, const struct harm *h)
 	f->harm = true;
 
 	if (h->how != NO_TASK)
-		finding_evidence(f, "%llu have failed in a row, the last one %s ago", (unsigned long long)h->count,
-		                 why_span(q, h->last_ns));
+		finding_evidence(f, "%llu have failed in a row, the last one %s ago",
+		                 (unsigned long long)h->failures.count, why_span(q, h->failures.last_ns));
 	if (success_ns)
 		finding_evidence(f, "a client was last answered %s ago", why_span(q, success_ns));
 
@@ -332,9 +286,9 @@ static void assess_front_door(struct inquiry *q)
 void why_assess_clients(struct inquiry *q)
 {
 	struct harm harm = find_harm(q);
-	if (harm.count)
-		q->failure_ns = why_newer(q->failure_ns, harm.last_ns);
-	if (goes_on(&harm) && !why_has_harm(q))
+	if (harm.failures.count)
+		q->failure_ns = why_newer(q->failure_ns, MAX(harm.failures.last_ns, 1));
+	if (why_recurs(harm.failures) && !why_has_harm(q))
 		tell_harm(q, &harm);
 	assess_front_door(q);
 }

@@ -5,24 +5,13 @@
 #include "control/why/paths.h"
 #include "control/why/verdicts.h"
 
-#define START_NS (30 * NS_PER_SEC) /* Programs wait for each other at first, and log errors meanwhile. */
-#define RECENT_NS (120 * NS_PER_SEC)
-#define REPEATS_MIN 4
 #define LINES_PER_ERROR 8 /* A program that logs more lines for each error also does other work. */
-#define BURST_MS 10000    /* Repeats within this time are a single burst, unless their count reaches BURST_COUNT. */
-#define BURST_COUNT 20
-#define SLACK_MS 2000
 
-/* An error is over when it has stayed away for twice its mean interval. Its count must be at least 2. */
-static bool is_ongoing(const struct why_error *e)
+/* The digest of a log has no pauses, so their mean stands for the longest one. */
+static struct why_failures failures_of(const struct why_error *e)
 {
-	if (e->last_ns < -START_NS || e->last_ns > RECENT_NS || e->first_ns < e->last_ns)
-		return false;
-
-	int64_t span_ms = e->first_ns / NS_PER_MS - e->last_ns / NS_PER_MS;
-	if (span_ms < BURST_MS && e->count < BURST_COUNT)
-		return false;
-	return e->last_ns / NS_PER_MS <= SLACK_MS + 2 * span_ms / (e->count - 1);
+	int64_t span_ns = MAX(e->first_ns, 0) - MAX(e->last_ns, 0);
+	return (struct why_failures){ e->count, e->first_ns, e->last_ns, span_ns / (MAX(e->count, 2) - 1) };
 }
 
 /* Servers also log the mistakes of their clients as errors, such as a wrong password or a missing page other than "/". */
@@ -106,7 +95,7 @@ const struct why_error *why_newest_error(const struct inquiry *q)
 static void mention_trace(struct inquiry *q)
 {
 	const struct why_error *e = newest_error(q, ONLY_TRACES);
-	if (!e || e->last_ns > RECENT_NS)
+	if (!e || e->last_ns > WHY_PAUSE_MAX_NS)
 		return;
 
 	struct finding *f = why_add(q, FINDING_INFO, FOUND_LOG, "the program runs, but has logged a stack trace %s ago",
@@ -120,13 +109,16 @@ struct repeated_error {
 	const struct why_error *error;
 	const struct md_task *task;
 	bool own; /* The program itself fails, and does not just log the mistake of a client. */
+	bool recurs;
 };
 
-/* The program's own failures come first. Then the later error wins, unless the earlier one is twice as frequent. */
+/* The program's own failures come first, then those that recur. The later one wins, unless the other is twice as frequent. */
 static bool outranks(const struct repeated_error *later, const struct repeated_error *earlier)
 {
 	if (later->own != earlier->own)
 		return later->own;
+	if (later->recurs != earlier->recurs)
+		return later->recurs;
 	return 2 * (uint64_t)later->error->count > earlier->error->count;
 }
 
@@ -136,12 +128,13 @@ static void find_repeated(const struct inquiry *q, const struct md_task *t, stru
 	const struct why_task *facts = why_facts_of(q, t);
 
 	LIST_EACH(&facts->errors, const struct why_error, e) {
-		if (e->count < REPEATS_MIN || why_uptime(q, t) <= START_NS)
+		if (e->count < WHY_FAILURES_MIN)
 			continue;
 
 		bool own = is_own_failure(facts, e) && !(e->traced && requests_succeed(q, e));
-		bool lasts = is_ongoing(e) || (own && why_hit_last_client(q, t, e->last_ns));
-		struct repeated_error candidate = { .error = e, .task = t, .own = own };
+		bool recurs = why_recurs(why_merge_burst(failures_of(e)));
+		bool lasts = recurs || (own && why_hit_last_client(q, t, e->last_ns));
+		struct repeated_error candidate = { .error = e, .task = t, .own = own, .recurs = recurs };
 		if (lasts && (!worst->error || outranks(&candidate, worst)))
 			*worst = candidate;
 	}
@@ -150,11 +143,10 @@ static void find_repeated(const struct inquiry *q, const struct md_task *t, stru
 static void tell_repeated(struct inquiry *q, const struct repeated_error *r)
 {
 	const struct why_error *e = r->error;
-	bool recurs = is_ongoing(e) || why_recurs(e->last_ns, 0);
-	if (r->own && !recurs)
+	if (!r->recurs)
 		q->last_client_failed = true;
 
-	struct finding *f = why_add(q, r->own && recurs ? FINDING_WARNING : FINDING_INFO, FOUND_LOG,
+	struct finding *f = why_add(q, r->own && r->recurs ? FINDING_WARNING : FINDING_INFO, FOUND_LOG,
 	                            "the program runs, but logs the same error again and again");
 
 	why_show_error(f, e);

@@ -74,7 +74,8 @@ SCHEMA(SF(1, ID, "ID", id, 0),
 #undef T
 
 #define T why_name
-static SCHEMA(SF(1, ID, "Task", task, 0), SF(2, STR, "Name", name, 0), SF(3, I64, "Age", age_ns, 0));
+static SCHEMA(SF(1, ID, "Task", task, 0), SF(2, STR, "Name", name, 0), SF(3, I64, "Age", age_ns, 0),
+              SF(4, U64, "Count", count, 0));
 #undef T
 
 #define T why_drop

@@ -115,6 +115,7 @@ struct why_name {
 	task_id task;
 	char *name;
 	int64_t age_ns;
+	uint64_t count; /* It is 0 from a node of 0.5.0. */
 };
 
 /* Counts the packets that were dropped for one reason between two ends. The texts are those of struct dp_event. */

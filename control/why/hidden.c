@@ -44,8 +44,8 @@ static struct finding *tell(struct inquiry *q, int severity, const struct why_re
 	                            subnet_with(n, r->address), n->spec.name, r->name, r->address);
 	f->item = xstrdup(n->spec.name);
 	finding_evidence(f, "a name server has given it that address, and calls to it stay in the cluster");
-	finding_mend(f, "if that host is outside the cluster, create the network again with a subnet that nothing "
-	                "outside uses");
+	finding_mend(f, "if that host is outside the cluster, create a network with a subnet that nothing "
+	                "outside uses, move the services there, and remove this one");
 	return f;
 }
 

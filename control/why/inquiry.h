@@ -274,7 +274,7 @@ void why_assess_errors(struct inquiry *q);
 const struct why_error *why_newest_error(const struct inquiry *q);
 
 /* clients.c */
-/* Returns whether several clients in a row have failed, on a way on which the service used to answer. */
+/* Returns whether failures of its clients recur, on a way on which the service used to answer. */
 bool why_clients_fail(const struct inquiry *q);
 /* Returns how long ago a client was last answered, or 0. Behind a proxy, only its statuses count. */
 int64_t why_served_age(const struct inquiry *q);
@@ -331,6 +331,7 @@ void why_assess_tables(struct inquiry *q);
 /* outcomes.c */
 /* Returns NULL if the store has no such task on the node that has reported it. */
 const struct md_task *why_outcomes_task(const struct inquiry *q, const struct why_outcomes *o);
+struct why_failures why_failures_of(const struct task_outcomes *o, const struct outcome_series *s);
 /* Returns when the task last got a connection from elsewhere, by the clock of its outcomes, or 0 if it never did. */
 uint64_t why_last_client_ms(const struct task_outcomes *o);
 /* Returns whether a failure of this age came with the task's last client, so that no success has followed it. */

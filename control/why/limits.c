@@ -4,10 +4,6 @@
 #include "control/why/inquiry.h"
 
 #define MIB (1LL << 20)
-#define EARLIER_NS (3600 * NS_PER_SEC) /* An older event is not mentioned. */
-#define QUIET_MS 15000                 /* A node reads the counters three times in this span. */
-#define KILLED_QUIET_MS 60000
-#define THROTTLED_MS 9000 /* A program may need all its CPU time for so long, as at its start. */
 
 /* The advice multiplies a limit, within these bounds. */
 #define ADVISED_MIB_MIN 64
@@ -59,14 +55,14 @@ bool why_raise_pids(struct inquiry *q, struct finding *f, const struct md_task *
 	return true;
 }
 
-static int severity_of(const struct reached *r, uint64_t quiet_ms)
+static int severity_of(const struct reached *r)
 {
-	return outcome_series_lasts(&r->limit->reached, r->of->now_ms, quiet_ms) ? FINDING_WARNING : FINDING_INFO;
+	return why_recurs(why_failures_of(r->of, &r->limit->reached)) ? FINDING_WARNING : FINDING_INFO;
 }
 
 static struct finding *tell_memory(struct inquiry *q, const struct reached *r)
 {
-	struct finding *f = why_out_of_memory(q, severity_of(r, KILLED_QUIET_MS), r->task);
+	struct finding *f = why_out_of_memory(q, severity_of(r), r->task);
 	finding_evidence(f, "the task runs on, but the kernel has killed %llu of its processes",
 	                 (unsigned long long)r->limit->count);
 	return f;
@@ -83,9 +79,9 @@ static bool has_clients(const struct task_outcomes *o)
 /* A worker that uses all of its limit keeps nobody waiting. */
 static struct finding *tell_cpu(struct inquiry *q, const struct reached *r)
 {
-	const struct outcome_series *s = &r->limit->reached;
+	struct why_failures throttled = why_merge_burst(why_failures_of(r->of, &r->limit->reached));
 	double cpus = (double)limits_of(r->task)->nano_cpus / 1e9;
-	bool harms = s->last_ms - s->first_ms >= THROTTLED_MS && (has_clients(r->of) || why_is_failing(q));
+	bool harms = why_recurs(throttled) && (has_clients(r->of) || why_is_failing(q));
 
 	struct finding *f = why_add(q, harms ? FINDING_WARNING : FINDING_INFO, FOUND_THROTTLED,
 	                            "the program is slowed down by its limit of %g CPUs", cpus);
@@ -98,8 +94,7 @@ static struct finding *tell_cpu(struct inquiry *q, const struct reached *r)
 
 static struct finding *tell_pids(struct inquiry *q, const struct reached *r)
 {
-	struct finding *f =
-		why_add(q, severity_of(r, QUIET_MS), FOUND_PIDS, "the program could not start a process or thread");
+	struct finding *f = why_add(q, severity_of(r), FOUND_PIDS, "the program could not start a process or thread");
 	finding_evidence(f, "the kernel has refused that %llu times", (unsigned long long)r->limit->count);
 	if (!why_raise_pids(q, f, r->task))
 		finding_mend(f, "the service has no limit of processes: raise pids.max of the cgroups above its tasks");
@@ -109,8 +104,8 @@ static struct finding *tell_pids(struct inquiry *q, const struct reached *r)
 static struct finding *tell_files(struct inquiry *q, const struct reached *r)
 {
 	unsigned long long limit = r->limit->value;
-	struct finding *f = why_add(q, severity_of(r, QUIET_MS), FOUND_FILES,
-	                            "the program has reached its limit of %llu open files", limit);
+	struct finding *f =
+		why_add(q, severity_of(r), FOUND_FILES, "the program has reached its limit of %llu open files", limit);
 	finding_mend(f, "raise the limit, unless the program forgets to close files or connections");
 	why_update(q, f, "--ulimit-add nofile=%llu", 4 * MAX(limit, FEW_FILES));
 	return f;
@@ -131,7 +126,7 @@ static void keep_newest(const struct inquiry *q, const struct why_outcomes *o,
 
 	LIST_EACH(&o->of.limits, const struct outcome_limit, l) {
 		int64_t age_ns = outcome_age_ns(&o->of, l->reached.last_ms);
-		if (!l->reached.count || age_ns >= EARLIER_NS)
+		if (!l->reached.count || age_ns >= WHY_PAUSE_MAX_NS)
 			continue;
 
 		struct reached *kept = &newest[l->resource];

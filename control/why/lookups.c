@@ -76,7 +76,8 @@ static int severity_of(const struct inquiry *q, const struct why_lookups *l)
 
 	int64_t span_ns = MAX(l->of.failing_ns, 0) - MAX(l->of.failed_ns, 0);
 	int64_t pause_ns = span_ns / (int64_t)(MIN(l->of.failed_in_row, UINT32_MAX) - 1);
-	return why_recurs(l->of.failed_ns, pause_ns) ? why_severity_by_tasks(q) : FINDING_INFO;
+	struct why_failures f = { l->of.failed_in_row, l->of.failing_ns, l->of.failed_ns, pause_ns };
+	return why_recurs(f) ? why_severity_by_tasks(q) : FINDING_INFO;
 }
 
 static void tell_failing(struct inquiry *q, const struct why_lookups *l)

@@ -14,13 +14,11 @@
 #include "control/why/history.h"
 
 #define TOLD_MAX 4
-#define PEERS_MAX 8                   /* The lines about traffic name so many peers. */
-#define QUIET_MS 10000                /* A program that does not try again for so long goes on without the call. */
-#define REPEATED_MS 1000              /* Failures within this time are one attempt. */
-#define BURST 4                       /* So many failures are several attempts, however close they are. */
-#define EARLIER_NS (600 * NS_PER_SEC) /* An older failure is not mentioned. */
-#define SETTLED_NS (60 * NS_PER_SEC)  /* After this time, a program listens on all its ports. */
-#define FRESH_NS (3 * NS_PER_SEC)     /* So young a failure shows the present state of the callee. */
+#define PEERS_MAX 8                  /* The lines about traffic name so many peers. */
+#define REACTION_MS 10000            /* What a client causes, or a failed call, follows it within this time. */
+#define SLACK_MS 1000                /* The events of one second come in any order. */
+#define SETTLED_NS (60 * NS_PER_SEC) /* After this time, a program listens on all its ports. */
+#define FRESH_NS (3 * NS_PER_SEC)    /* So young a failure shows the present state of the callee. */
 
 /* The peer of this call has not answered since the call failed. */
 struct failure {
@@ -33,6 +31,12 @@ struct failure {
 static int64_t age_of(const struct failure *x)
 {
 	return outcome_age_ns(x->of, x->call->failures.last_ms);
+}
+
+struct why_failures why_failures_of(const struct task_outcomes *o, const struct outcome_series *s)
+{
+	return (struct why_failures){ s->count, outcome_age_ns(o, s->first_ms), outcome_age_ns(o, s->last_ms),
+		                      (int64_t)MIN(s->gap_ms, UINT32_MAX) * NS_PER_MS };
 }
 
 const struct md_task *why_outcomes_task(const struct inquiry *q, const struct why_outcomes *o)
@@ -59,7 +63,7 @@ static bool hit_last_client(const struct task_outcomes *o, int64_t age_ns)
 {
 	uint64_t client_ms = why_last_client_ms(o);
 	int64_t later_ms = outcome_age_ns(o, client_ms) / NS_PER_MS - age_ns / NS_PER_MS;
-	return client_ms && later_ms > -REPEATED_MS && later_ms < QUIET_MS;
+	return client_ms && later_ms > -SLACK_MS && later_ms < REACTION_MS;
 }
 
 bool why_hit_last_client(const struct inquiry *q, const struct md_task *t, int64_t age_ns)
@@ -90,7 +94,7 @@ static bool has_fallen_back(const struct task_outcomes *o, const struct outcome_
 	LIST_EACH(&o->calls, const struct outcome_call, c) {
 		if (c->inbound || c->kind != OUTCOME_ADDRESS || c->port != failed->port)
 			continue;
-		if (c->answered_ms && c->answered_ms + REPEATED_MS >= failed->failures.last_ms)
+		if (c->answered_ms && c->answered_ms + SLACK_MS >= failed->failures.last_ms)
 			return true;
 	}
 	return false;
@@ -98,8 +102,7 @@ static bool has_fallen_back(const struct task_outcomes *o, const struct outcome_
 
 static bool keeps_failing(const struct task_outcomes *o, const struct outcome_call *c)
 {
-	return c->failures.last_ms - c->failures.first_ms >= REPEATED_MS &&
-	       outcome_series_lasts(&c->failures, o->now_ms, QUIET_MS);
+	return why_recurs(why_failures_of(o, &c->failures));
 }
 
 /* Returns whether the program has since reached the same port at another address. */
@@ -111,32 +114,14 @@ static bool has_moved_on(const struct task_outcomes *o, const struct outcome_cal
 	return false;
 }
 
-/*
- * A server calls only when a client does, so its silence is no success. A called service is checked as it is now. For
- * other peers, a later client that has caused no failure counts as a success.
- */
-static bool awaits_client(const struct task_outcomes *o, const struct outcome_call *c)
-{
-	uint64_t client_ms = why_last_client_ms(o);
-	if (!client_ms || client_ms + QUIET_MS < c->failures.first_ms)
-		return false;
-
-	bool repeated = c->failures.last_ms - c->failures.first_ms >= REPEATED_MS;
-	bool burst = c->failures.count >= BURST && hit_last_client(o, outcome_age_ns(o, c->failures.last_ms));
-	if (!repeated && !burst)
-		return false;
-
-	if (c->kind == OUTCOME_SERVICE)
-		return true;
-	return client_ms <= c->failures.last_ms + QUIET_MS && !has_moved_on(o, c);
-}
-
 /* Returns whether the call was still failing when its task, one of the present spec, failed. */
 static bool was_fatal(const struct inquiry *q, const struct failure *x)
 {
 	if (!why_has_failed(x->task) || !why_has_current_spec(q, x->task))
 		return false;
-	return outcome_series_lasts(&x->call->failures, x->of->ended_ms, QUIET_MS) && !has_fallen_back(x->of, x->call);
+
+	bool until_end = x->of->ended_ms <= x->call->failures.last_ms + REACTION_MS || keeps_failing(x->of, x->call);
+	return until_end && !has_fallen_back(x->of, x->call);
 }
 
 /* Returns whether the call has failed for each client of the task, and not before the first one. */
@@ -151,7 +136,7 @@ static bool fails_for_clients(const struct task_outcomes *o, const struct outcom
 			first_ms = MIN(first_ms, c->first_answered_ms);
 		}
 
-	bool goes_on_alone = failed->failures.last_ms > why_last_client_ms(o) + QUIET_MS;
+	bool goes_on_alone = failed->failures.last_ms > why_last_client_ms(o) + REACTION_MS;
 	return clients && failed->failures.count >= clients && failed->failures.first_ms >= first_ms && !goes_on_alone;
 }
 
@@ -194,11 +179,9 @@ static int severity_of(const struct inquiry *q, const struct failure *x, bool fa
 	if (!md_task_wanted(x->task))
 		return FINDING_OK;
 
-	bool recurs = why_recurs(age_of(x), (int64_t)MIN(c->failures.gap_ms, UINT32_MAX) * NS_PER_MS);
-	bool lasts = (recurs && awaits_client(x->of, c)) || keeps_failing(x->of, c);
-	if (lasts && is_needed(q, x))
+	if (keeps_failing(x->of, c) && is_needed(q, x))
 		return FINDING_WARNING;
-	return age_of(x) > EARLIER_NS ? FINDING_OK : FINDING_INFO;
+	return age_of(x) > WHY_PAUSE_MAX_NS ? FINDING_OK : FINDING_INFO;
 }
 
 /* ---- findings ---- */

@@ -54,11 +54,16 @@ static void take_run(const struct inquiry *q, struct why_seen *seen)
 /* Once a proxy has seen requests, only their statuses count, because the bytes of an error page are an answer too. */
 static void take_clients(const struct inquiry *q, struct why_seen *seen)
 {
+	uint64_t requests = 0;
+	uint64_t failed = 0;
+
 	LIST_EACH(&q->facts->requests, const struct why_requests, r) {
 		if (strcmp(r->service.s, q->service->meta.id) != 0 || (!r->served_ns && !r->failed_ns))
 			continue;
 
 		seen->by_status = true;
+		requests += r->recent;
+		failed += r->recent_failed;
 		if (r->failures && r->code / 100 != 4 && !r->answers_others)
 			seen->failure_ns = why_newer(seen->failure_ns, r->failed_ns);
 		if (!has_ended(q, &r->succeeded_by))
@@ -67,6 +72,7 @@ static void take_clients(const struct inquiry *q, struct why_seen *seen)
 	if (!seen->by_status)
 		seen->success_ns = why_answer_age(q);
 
+	seen->most_fail = failed > requests / 2;
 	seen->has_tasks = q->running.len;
 	seen->by_earlier = !has_run_for(q, seen->success_ns);
 	seen->failure_ns = why_newer(seen->failure_ns, q->failure_ns);
@@ -100,6 +106,8 @@ static const char *reason_of(struct inquiry *q, enum why_rule rule, const struct
 	case RULE_NO_SUCCESS:
 		return "no success was seen";
 	case RULE_FAILED_SINCE:
+		if (seen->most_fail)
+			return why_text(q, "%s, but most of the last minute have failed", success_text(q, seen));
 		return why_text(q, "%s, and a failure has followed", success_text(q, seen));
 	case RULE_SUCCESS:
 		break;

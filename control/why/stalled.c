@@ -4,8 +4,6 @@
 #include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 
-#define REQUESTS_MIN 3
-
 static const char *receiver_of(const struct inquiry *q)
 {
 	return md_pod_name(&q->service->spec.labels) ? "its pod" : "the program";
@@ -67,7 +65,7 @@ void why_assess_stalled(struct inquiry *q)
 		if (facts->stalled && (!worst || facts->stalled_ns > why_facts_of(q, worst)->stalled_ns))
 			worst = t;
 	}
-	if (!worst || count < REQUESTS_MIN)
+	if (!worst || count < WHY_FAILURES_MIN)
 		return;
 
 	int64_t oldest_ns = why_facts_of(q, worst)->stalled_ns;

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/why/state.h"
 
+#include <sys/param.h>
+
 #define QUIET_NS (45 * NS_PER_SEC) /* This is less than a finding must last to be posted. */
+#define BURST_NS (10 * NS_PER_SEC)
 
 struct why_decision why_decide(const struct why_seen *seen)
 {
@@ -27,8 +30,8 @@ struct why_decision why_decide(const struct why_seen *seen)
 	if (!has_success)
 		return (struct why_decision){ STATE_UNKNOWN, RULE_NO_SUCCESS };
 
-	/* 6. A failure has followed the last success. */
-	if (seen->failure_ns && seen->failure_ns < seen->success_ns)
+	/* 6. A failure has followed the last success, or most requests fail. */
+	if (seen->most_fail || (seen->failure_ns && seen->failure_ns < seen->success_ns))
 		return (struct why_decision){ STATE_UNKNOWN, RULE_FAILED_SINCE };
 
 	/* 7. The last thing that was seen is a success. */
@@ -36,9 +39,18 @@ struct why_decision why_decide(const struct why_seen *seen)
 }
 
 /* Programs and TCP commonly double their pause after each failure. */
-bool why_recurs(int64_t last_ns, int64_t pause_ns)
+bool why_recurs(struct why_failures f)
 {
-	if (last_ns > WHY_PAUSE_MAX_NS)
+	if (f.count < WHY_FAILURES_MIN || f.last_ns > WHY_PAUSE_MAX_NS)
 		return false;
-	return last_ns <= QUIET_NS || (last_ns - QUIET_NS) / 2 <= pause_ns;
+	return f.last_ns <= QUIET_NS || (f.last_ns - QUIET_NS) / 2 <= f.pause_ns;
+}
+
+/* The longest pause is left out, so that two bursts do not pass for one long failure. */
+struct why_failures why_merge_burst(struct why_failures f)
+{
+	int64_t span_ns = MAX(f.first_ns, 0) - MAX(f.last_ns, 0);
+	if (span_ns < BURST_NS || span_ns - BURST_NS < f.pause_ns)
+		f.count = MIN(f.count, 1);
+	return f;
 }

@@ -17,6 +17,7 @@ struct why_seen {
 	bool has_tasks;    /* A task runs, or the job has completed. */
 	bool by_status;    /* A proxy has seen the status of the last success, which therefore was no error page. */
 	bool by_earlier;   /* The last success was that of a task that no longer runs. */
+	bool most_fail;    /* Most requests of the last minute have failed. */
 	int64_t success_ns, failure_ns;
 };
 
@@ -38,12 +39,21 @@ struct why_decision {
 
 struct why_decision why_decide(const struct why_seen *seen);
 
-/* Returns whether failures go on, given the age of the last one and the longest pause between two. */
-bool why_recurs(int64_t last_ns, int64_t pause_ns);
+/* Failures in a row. The ages are those of the first and the last one, and the pause is the longest between two. */
+struct why_failures {
+	uint64_t count;
+	int64_t first_ns, last_ns, pause_ns;
+};
 
+/* This is the only test of whether failures of any kind are an alarm. It needs no first_ns. */
+bool why_recurs(struct why_failures f);
+/* Healthy programs have bursts of unanswered clients, logged errors and throttling. Such a burst is one failure. */
+struct why_failures why_merge_burst(struct why_failures f);
+
+#define WHY_FAILURES_MIN 3
 /* A client that gives up does not count if its task has answered another one within this time before, or since. */
-#define WHY_ANSWERS_OTHERS_NS (10 * NS_PER_SEC)
+#define WHY_ANSWERS_OTHERS_NS (60 * NS_PER_SEC)
 /* Data that has waited unread for so long is a failure. */
 #define WHY_UNREAD_NS (60 * NS_PER_SEC)
-/* Failures that are further apart do not belong together. */
+/* Failures that are further apart do not belong together, and older ones are not mentioned. */
 #define WHY_PAUSE_MAX_NS (600 * NS_PER_SEC)

@@ -46,9 +46,7 @@ static SCHEMA(SF(1, BOOL, "Inbound", inbound, SCH_ALWAYS),
 #define T outcome_port
 static SCHEMA(SF(1, U16, "Port", port, SCH_ALWAYS),
                  SF(2, U64, "LastServed", served_ms, 0),
-                 SF_OBJ(3, "Unanswered", unanswered, outcome_series, 0),
-                 SF(4, I64, "Held", held, 0),
- SF(5, U64, "Usual", usual, 0));
+                 SF_OBJ(3, "Unanswered", unanswered, outcome_series, 0));
 #undef T
 
 #define T outcome_name
@@ -114,13 +112,6 @@ void outcome_series_add(struct outcome_series *s, uint64_t count, uint64_t at_ms
 	s->count += count;
 	s->last_ms += pause;
 	s->gap_ms = pause > s->gap_ms ? pause : s->gap_ms;
-}
-
-/* Programs and TCP commonly double their pause after each failure. */
-bool outcome_series_lasts(const struct outcome_series *s, uint64_t now_ms, uint64_t quiet_ms)
-{
-	uint64_t pause = since(s->last_ms, now_ms);
-	return s->count && pause <= PAUSE_MAX_MS && pause <= quiet_ms + 2 * s->gap_ms;
 }
 
 /* ---- calls ---- */
@@ -235,21 +226,17 @@ void outcomes_add_reply(struct task_outcomes *t, enum outcome_reply reply, const
 
 	if (reply == REPLY_SERVED) {
 		p->served_ms = MAX(p->served_ms, e->at_ms);
-		p->usual = MAX(p->usual, p->unanswered.count);
 		end_series(&p->unanswered, e->at_ms);
-		p->held = 0;
 		return;
 	}
 	if (e->at_ms <= p->served_ms)
 		return;
 
-	if (reply == REPLY_RELEASED) {
-		p->held -= (int64_t)e->count;
-		return;
-	}
+	/* A program that closes a connection does not hang, and may be right to refuse a scanner. The series begins anew. */
 	if (reply == REPLY_ABANDONED)
-		p->held += (int64_t)e->count;
-	outcome_series_add(&p->unanswered, e->count, e->at_ms);
+		outcome_series_add(&p->unanswered, e->count, e->at_ms);
+	else if (reply == REPLY_CUT || p->unanswered.count)
+		p->unanswered = (struct outcome_series){ 1, e->at_ms, e->at_ms, 0 };
 }
 
 bool outcomes_have_failure(const struct task_outcomes *t)

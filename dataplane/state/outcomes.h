@@ -59,9 +59,7 @@ struct outcome_call {
 struct outcome_port {
 	uint16_t port;
 	uint64_t served_ms; /* A connection on which the task had sent data has last ended at this time. */
-	struct outcome_series unanswered; /* Since then, these clients have sent data and got none. */
-	uint64_t usual;                   /* The longest such series that an answer has ended had so many. */
-	int64_t held;                     /* So many of them have left, and the program has not closed their sockets. */
+	struct outcome_series unanswered; /* Since then, and since it last closed a connection, these clients got no data. */
 };
 struct outcome_name {
 	char *name;
@@ -111,8 +109,6 @@ enum outcome_reply { REPLY_NONE, REPLY_SERVED, REPLY_ABANDONED, REPLY_RELEASED, 
 /* Adds the port, count and time of e. The events of one second may come in any order. */
 void outcomes_add_reply(struct task_outcomes *t, enum outcome_reply reply, const struct outcome_event *e);
 void outcome_series_add(struct outcome_series *s, uint64_t count, uint64_t at_ms);
-/* Is another failure to be expected at now_ms, by the pauses so far? The series lasts for quiet_ms at least. */
-bool outcome_series_lasts(const struct outcome_series *s, uint64_t now_ms, uint64_t quiet_ms);
 /* Has a call or a client not been answered since one failed, or was a limit reached? */
 bool outcomes_have_failure(const struct task_outcomes *t);
 /* The result is between 0 and some weeks, whatever a node has sent. */

@@ -6,7 +6,7 @@ from .stacks import Stack
 from .traffic import EVERYTHING
 from .world import World
 
-POSTED_WITHIN_S = 120
+POSTED_WITHIN_S = 240
 
 
 def alarms(w: World, since: float) -> list[tuple[float, Any]]:

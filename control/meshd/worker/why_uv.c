@@ -121,7 +121,7 @@ static void send_outcomes(struct why_probe *l, const struct dp_stats *stats)
 	LIST_EACH(&all.tasks, struct task_outcomes, t) {
 		LIST_EACH(&t->names, const struct outcome_name, n)
 			*LIST_ADD(&l->own.names) =
-				(struct why_name){ t->task, xstrdup(n->name), outcome_age_ns(t, n->last_ms) };
+				(struct why_name){ t->task, xstrdup(n->name), outcome_age_ns(t, n->last_ms), n->count };
 		if (map_has(&asked, t->task.s) || (outcomes_have_failure(t) && others++ < WHY_TASKS_MAX))
 			rpc_send(l->call, &(struct why_record){ .outcomes = t });
 	}

@@ -4,6 +4,7 @@
     client ── n1 (ebpf), n2 (nft)
 """
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Callable
 
@@ -53,19 +54,35 @@ def visit(lab: Lab, url: str) -> bool:
 
 
 @pytest.mark.parametrize("lab", ["mixed"], indirect=True)
-@pytest.mark.parametrize("k, mode", [(1, "hang"), (2, "hang"), (1, "close"), (2, "late")])
-def test_a_port_that_stops_answering_is_an_error_until_it_answers(lab: Lab, k: int, mode: str) -> None:
-    url = f"http://{lab.addr(3 - k)}:8080/"
-    serve(lab, "api", "-p", "8080:8000", *on_node(k))
-    wait_for(lambda: visit(lab, url), what="an answer")
+def test_a_port_that_stops_answering_is_an_error_until_it_answers(lab: Lab) -> None:
+    """The service polls answers after its clients have given up, and closes treats them as a server treats a scanner."""
+    broken = {"hangs1": (1, "hang"), "hangs2": (2, "hang")}
+    services = {"polls": (2, "late"), "closes": (1, "close"), **broken}
+    ports = {name: 8080 + i for i, name in enumerate(services)}
 
-    set_mode(lab, "api", mode)
-    found = wait_for(lambda: not visit(lab, url) and alarms(lab, "api").get("clients"), 30, "the finding")
-    assert found["Severity"] == "error" and f"api.1 on n{k} accepts them at port 8000, and does not answer" in found["Text"]
-    assert state_of(lab, "api") == "failing"
+    def answers(name: str) -> bool:
+        return visit(lab, f"http://{lab.addr(3 - services[name][0])}:{ports[name]}/")
 
-    set_mode(lab, "api", "well")
-    wait_for(lambda: visit(lab, url) and not alarms(lab, "api") and state_of(lab, "api") == "serving", what="an answer to end it")
+    def start(name: str) -> None:
+        k, mode = services[name]
+        serve(lab, name, "-p", f"{ports[name]}:8000", *on_node(k))
+        wait_for(lambda: answers(name), what="an answer")
+        set_mode(lab, name, mode)
+
+    with ThreadPoolExecutor(len(services)) as pool:
+        list(pool.map(start, services))
+        wait_for(lambda: not any(list(pool.map(answers, services))) and all("clients" in alarms(lab, name) for name in broken),
+                 60, "the findings", every=0.5)
+
+    for name in "polls", "closes":
+        assert not alarms(lab, name) and state_of(lab, name) == "unknown"
+    for name, (k, _) in broken.items():
+        found = alarms(lab, name)["clients"]
+        assert found["Severity"] == "error" and f"{name}.1 on n{k} accepts them at port 8000, and does not answer" in found["Text"]
+        assert state_of(lab, name) == "failing"
+
+        set_mode(lab, name, "well")
+        wait_for(lambda: answers(name) and not alarms(lab, name) and state_of(lab, name) == "serving", what="an answer to end it")
 
 
 @pytest.mark.parametrize("lab", ["mixed"], indirect=True)
@@ -81,6 +98,7 @@ def test_clients_that_find_no_ready_task_fail(lab: Lab, k: int) -> None:
     assert found["Severity"] == "error" and "they are refused, because no task serves" in found["Text"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("lab", ["mixed"], indirect=True)
 def test_a_port_that_never_answers_is_no_fault(lab: Lab) -> None:
     """The second service has the same clients, and shows when they would have made a finding."""
@@ -90,16 +108,18 @@ def test_a_port_that_never_answers_is_no_fault(lab: Lab) -> None:
     caller = lab.create("--name", "caller", "--network", "logs", "--stop-grace-period", "0s", IMAGE, "sleep", "1000")[0]
     wait_for(lambda: lab.exec(caller, "wget", "-qO-", "http://api:8000/", rc=None).returncode == 0, what="an answer")
     for name in "syslog", "api":
-        set_mode(lab, name, "close")
+        set_mode(lab, name, "hang")
 
     def is_told() -> bool:
-        lab.exec(caller, "sh", "-c", "for name in syslog api; do echo line | nc $name 8000; done")
+        lab.exec(caller, "sh", "-c", "for name in syslog api; do echo line | timeout 0.5 nc $name 8000; done")
         return "clients" in alarms(lab, "api")
 
     wait_for(is_told, 30, "the finding")
     assert not alarms(lab, "syslog")
 
 
+@pytest.mark.long
+@pytest.mark.timeout(300)
 def test_a_port_that_has_answered_only_a_pool_is_judged_too(fresh_lab: Make) -> None:
     l = fresh_lab(nodes=1)
     serve(l, "db", "-p", "8080:8000")
@@ -109,7 +129,30 @@ def test_a_port_that_has_answered_only_a_pool_is_judged_too(fresh_lab: Make) -> 
     assert pool.stdout.readline() == "pong\n"
 
     set_mode(l, "db", "hang")
-    wait_for(lambda: not visit(l, f"http://{l.addr(1)}:8080/") and "clients" in alarms(l, "db"), 30, "the finding")
+    wait_for(lambda: not visit(l, f"http://{l.addr(1)}:8080/") and "clients" in alarms(l, "db"), 120, "the finding")
+
+
+@pytest.mark.long
+@pytest.mark.timeout(300)
+def test_a_hang_behind_the_proxy_is_told_from_long_polls(fresh_lab: Make) -> None:
+    """The service polls has answered within the last minute, and hangs has not."""
+    l = fresh_lab(nodes=1)
+    for name, mode in ("hangs", "hang"), ("polls", "late"):
+        serve(l, name, "-l", f"mesh.http.host={name}.test")
+        Door(l).wait(f"{name}.test")
+        set_mode(l, name, mode)
+
+    def ask(name: str, patience_s: float) -> None:
+        l.client("curl", "-sk", "--http2", "-m", str(patience_s), "--connect-to", f"::{l.addr(1)}:", f"https://{name}.test/", rc=None)
+
+    def is_told() -> bool:
+        ask("polls", 5)
+        for name in ["polls", "hangs"] * 4:
+            ask(name, 0.5)
+        assert not alarms(l, "polls")
+        return "requests" in alarms(l, "hangs")
+
+    wait_for(is_told, 120, "the hang")
 
 
 def test_a_node_remembers_what_was_open_and_what_answered(fresh_lab: Make) -> None:
@@ -129,7 +172,7 @@ def test_a_node_remembers_what_was_open_and_what_answered(fresh_lab: Make) -> No
     assert " 1 failing, " in said and "table inet closed, chain input drops them" in said, said
 
     set_mode(l, "api", "hang")
-    wait_for(lambda: not visit(l, url) and "clients" in alarms(l, "api"), 30, "the hang")
+    wait_for(lambda: not visit(l, url) and "clients" in alarms(l, "api"), 60, "the hang")
 
     # The remedy for a port that is to stay closed makes it one that has always been closed.
     l.run(alarms(l, "shop")["door_firewall"]["Mend"].rpartition(": ")[2].split())

@@ -71,13 +71,15 @@ def test_each_connection_is_counted_by_its_end(lab: Any) -> None:
 
 
 def test_limits_are_told_while_the_task_lives(lab: Any) -> None:
-    programs = {"memory": ("--limit-memory=16M", "dd if=/dev/zero of=/dev/null bs=48M count=1; exec sleep 1000"),
-                "pids": ("--limit-pids=8", "while :; do sh -c 'for i in 1 2 3 4 5 6 7; do sleep 1 & done'; sleep 3; done"),
+    programs = {"memory": ("--limit-memory=16M", "for i in 1 2 3; do dd if=/dev/zero of=/dev/null bs=48M count=1; done; exec sleep 1000"),
+                "pids": ("--limit-pids=8", "while :; do sh -c 'for i in 1 2 3 4 5 6 7; do sleep 1 & done'; sleep 1.2; done"),
                 "files": ("--ulimit=nofile=32", "exec tail -f $(yes /etc/passwd | head -n 40) >/dev/null"),
                 "cpu": ("--limit-cpu=0.02", "while :; do :; done")}
     tasks = {name: start(lab, name, 1, limit, IMAGE, "sh", "-c", script) for name, (limit, script) in programs.items()}
     for name, task in tasks.items():
         wait_for(lambda: [row["Resource"] for row in outcomes(lab, name, "Limits") if row.get("Reached")] == [name], 30, name, every=1)
-        wait_for(lambda: set(alarms(lab, name)) == {name} - {"cpu"}, 20, f"the finding {name}", every=1)
+        if name in ("memory", "pids"):
+            wait_for(lambda: set(alarms(lab, name)) == {name}, 20, f"the finding {name}", every=1)
         assert lab.running(name)[0]["ID"] == task["ID"]
+    assert "its limit of 32 open files" in lab.meshctl(1, "why", "files", rc=None).stdout
     assert "its limit of 0.02 CPUs" in lab.meshctl(1, "why", "cpu").stdout

@@ -46,7 +46,6 @@ read -r _ path _
 while read -r key value && [ -n "$value" ]; do case $key in [Hh]ost:) host=${value%.test*};; esac; done
 case $host$path in
 closes/) exit;;
-hangs/) exec cat >/dev/null;;
 cuts/) printf 'HTTP/1.1 200 OK\r\ncontent-length: 900000\r\n\r\n'; echo "error: no table" >/proc/1/fd/2; exec head -c 100000 /dev/zero;;
 itself/) to=https://itself.test;;
 plain/) to=http://plain.test/;;
@@ -60,7 +59,7 @@ printf 'HTTP/1.1 302 Found\r\nlocation: %s\r\ncontent-length: 0\r\nconnection: c
 
 @pytest.fixture(scope="module")
 def site(one: Any) -> Any:
-    names = ",".join(f"{host}.test" for host in ("closes", "cuts", "hangs", "itself", "plain", "pair", "moved", "well"))
+    names = ",".join(f"{host}.test" for host in ("closes", "cuts", "itself", "plain", "pair", "moved", "well"))
     one.create("--name", "site", "--stop-grace-period", "0s", "-l", f"mesh.http.host={names}", IMAGE, "nc", "-ll", "-p", "8000", "-e", "sh", "-c", SERVER)
     Door(one).wait("well.test")
     return one
@@ -78,11 +77,10 @@ def visit(lab: Any, url: str, *flags: str) -> list[str]:
     return [f["Text"] for f in lab.get(1, "/_mesh/why?watch=0&name=site")["Findings"] if f["Severity"] != "info"]
 
 
-@pytest.mark.parametrize("version, host, said", [*FAULTS, ("--http2", "hangs", "get no answer")])
+@pytest.mark.parametrize("version, host, said", FAULTS)
 def test_visitors_who_get_nothing_are_failures(site: Any, version: str, host: str, said: str) -> None:
-    flags = ["-m", "0.5"] if host == "hangs" else ["-L", "--max-redirs", "20"]
     try:
-        wait_for(lambda: visit(site, f"https://{host}.test/", version, *flags) == [f"requests for {host}.test {said}"], 30, said)
+        wait_for(lambda: visit(site, f"https://{host}.test/", version, "-L", "--max-redirs", "20") == [f"requests for {host}.test {said}"], 30, said)
     finally:
         wait_for(lambda: not visit(site, f"https://{host}.test/page"), what="a page to end the warning")
 

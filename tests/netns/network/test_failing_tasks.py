@@ -98,10 +98,8 @@ def test_requests_between_tasks_are_counted_by_caller_and_avoid_a_failing_task(d
     assert call(client, "rpc.2")["UNAVAILABLE"] == 20
     wait_for(lambda: metrics(lab, 2)['mesh_http_internal_grpc_errors_total{caller="app",service="rpc",status="UNAVAILABLE"}'] == "20", what="the errors")
     assert not [name for name in metrics(lab, 2) if name.startswith("mesh_http_requests_total")]
-    # why calls these failures an error, and only counts them if the service has changed since.
     counted = r"requests from app: \d+ in the last minute, 2\d failed, [\d.]+ ms on average"
-    blamed = r"many requests from app have failed\n +2\d of \d+ in the last minute"
-    assert re.search(f"{counted}|{blamed}", lab.meshctl(1, "why", "rpc", rc=None).stdout)
+    assert re.search(counted, lab.meshctl(1, "why", "rpc", rc=None).stdout)
 
     rows = top(lab, client, "fail")
     row, = [r for r in rows if r["Kind"] == "caller"]

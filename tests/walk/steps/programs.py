@@ -11,7 +11,7 @@ from ..world import Skipped, World
 
 # A member that is sick or not ready counts as down, so these steps must leave the other two alone.
 TAKE_TURNS = {"order", "deploy", "deploy elsewhere", "roll back", "move", "drain", "back up", "prune"}
-NOTICED_WITHIN_S = 40
+NOTICED_WITHIN_S = 130  # Behind a proxy a hang counts after a minute, and a client takes 12 s to give up.
 
 
 @contextmanager
@@ -62,7 +62,7 @@ def outage(w: World, step: Step) -> None:
     tasks = [task for service in services for task in tasks_of(w, stack, service)]
     with told(w, tasks, step.how), w.clients.added(stack, step.service, len(services) - 1):
         began, warned = w.site.now(), False
-        time.sleep(NOTICED_WITHIN_S / 2)
+        time.sleep(20)
         # Without a proxy before the service, a status of 500 is an answer like any other. `why` must then claim no success.
         is_seen = step.how != "fail" or stack.edited(w.project(step).edits).is_proxied(step.service)
         if not is_seen:

@@ -10,8 +10,6 @@
 #include "control/model/labels/labels.h"
 #include "control/model/objects/service.h"
 
-#define FAILURES_MIN 3
-#define STREAKS_MIN 3
 #define SHARE_TOLD 50 /* A short run of errors leaves a task at least this percentage of its share. */
 #define TASKS_TOLD 3
 #define CALLERS_TOLD 8
@@ -134,9 +132,16 @@ static bool is_over(const struct streak *s, const struct why_requests *r)
 	return !r->by_task && s->refused_ns && s->refused_ns < r->failed_ns;
 }
 
+static bool recurs(const struct streak *s)
+{
+	return s->last && why_recurs((struct why_failures){
+				  .count = s->failures, .last_ns = s->last->failed_ns, .pause_ns = s->pause_ns });
+}
+
+/* Requests that their clients give up may be long polls, unless the task used to answer and has ceased to. */
 static bool goes_on(const struct streak *s)
 {
-	return s->failures >= FAILURES_MIN && why_recurs(s->last->failed_ns, s->pause_ns) && !s->last->answers_others;
+	return recurs(s) && (s->last->code != DOOR_CODE_NONE || (s->served_ns && !s->last->answers_others));
 }
 
 /* A streak that goes on comes before a longer one that does not. */
@@ -354,11 +359,10 @@ static void show_streak(struct inquiry *q, struct finding *f, const struct strea
 static bool assess_streak(struct inquiry *q, enum failure_kind kind)
 {
 	struct streak s = longest_streak(q, kind);
-	if (s.failures < FAILURES_MIN)
+	if (s.failures < WHY_FAILURES_MIN)
 		return false;
 
 	bool changed = has_changed_within(q, s.last->failed_ns);
-	bool is_old = !why_recurs(s.last->failed_ns, s.pause_ns);
 	bool explained = why_is_explained(q);
 	/* Scanners ask for pages that do not exist. */
 	bool by_client = kind == FAILURE_REFUSAL && (s.last->code > 400 || s.served_ns);
@@ -367,7 +371,7 @@ static bool assess_streak(struct inquiry *q, enum failure_kind kind)
 	int severity = kind == FAILURE_ERROR ? FINDING_ERROR : FINDING_WARNING;
 	struct finding *f =
 		why_add(q, changed || !goes_on(&s) || by_client || unsure ? FINDING_INFO : severity, FOUND_REQUESTS,
-	                "requests %s %s", whose(q, s.last), outcome_of(q, s.last, changed || is_old));
+	                "requests %s %s", whose(q, s.last), outcome_of(q, s.last, changed || !recurs(&s)));
 	f->harm = f->severity == FINDING_ERROR;
 
 	if (s.last->code / 100 == 3) /* The first redirects of a loop have counted as successes. */
@@ -390,32 +394,18 @@ static bool assess_streak(struct inquiry *q, enum failure_kind kind)
 	return goes_on(&s);
 }
 
-static const char *share_word(const struct minute *m, bool many)
-{
-	if (m->failed > m->requests / 2)
-		return "most";
-	return many ? "many" : "some";
-}
-
-/* A monitor's successes end each streak, although all other requests may fail. */
+/* Failures between successes are a note. */
 static void assess_minute(struct inquiry *q)
 {
 	CLEAN_STRS struct str_list callees = { 0 };
 	CLEAN_VEC struct minutes all = last_minutes(q, CLIENTS_ALL);
 	const struct minute *m = all.data;
-	if (!all.len || m->streaks < STREAKS_MIN || has_changed_within(q, m->error_ns))
+	if (!all.len || !why_recurs((struct why_failures){ .count = m->streaks, .last_ns = m->error_ns }))
+		return;
+	if (has_changed_within(q, m->error_ns) || why_is_explained(q) || WHY_HAS(q, FINDING_INFO, FOUND_REQUESTS))
 		return;
 
-	bool many = m->failed > m->requests / 3; /* One of two tasks that fails causes about half. */
-	bool unsure = has_broken_off(m->of) && !error_at(q, m->error_ns);
-	bool harm = many && !unsure && !m->of->answers_others && why_recurs(m->error_ns, 0);
-	if (!harm && (why_is_explained(q) || WHY_HAS(q, FINDING_INFO, FOUND_REQUESTS)))
-		return;
-
-	struct finding *f = why_add(q, harm ? FINDING_ERROR : FINDING_INFO, FOUND_REQUESTS,
-	                            "%s requests %s have failed", share_word(m, many), whose(q, m->of));
-	f->harm = harm;
-
+	struct finding *f = why_add(q, FINDING_INFO, FOUND_REQUESTS, "some requests %s have failed", whose(q, m->of));
 	finding_evidence(f, "%llu of %llu in the last minute, the last one %s ago", m->failed, m->requests,
 	                 why_span(q, m->error_ns));
 	if (m->of->code == DOOR_CODE_NOT_HTTP) {

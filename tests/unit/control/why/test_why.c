@@ -18,7 +18,7 @@ static void a_repeated_error_is_told_while_it_lasts(void **)
 		{ "error: forbidden, request: \\'GET / HTTP", 20, 1, "warning log" },
 		{ "Failed to save: Permission denied", 20, 1, "warning log" },
 		{ "error: permission denied for table a", 20, 1, "info log" },
-		{ "CRITICAL timeout", 20, 30, "" },
+		{ "CRITICAL timeout", 20, 55, "" },
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		CLEAN_FREE char *json = xasprintf("'Ran':90000000000,'Errors':[{'Text':'%s','Count':10,'Lines':%d,"
@@ -29,9 +29,10 @@ static void a_repeated_error_is_told_while_it_lasts(void **)
 		assert_int_equal(answer.findings.n, *rows[i].finding != 0);
 	}
 	report(add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 90),
-	       "'Ran':90000000000,'SocketsKnown':true,'Errors':[{'Text':'error: often','Count':50},{'Text':'error: "
+	       "'Ran':90000000000,'SocketsKnown':true,'Errors':[{'Text':'error: "
+	       "often','Count':50,'First':60000000000},{'Text':'error: "
 	       "seldom','Count':"
-	       "20}]");
+	       "20,'First':60000000000}]");
 	expect("web", "warning log", "often");
 }
 
@@ -598,18 +599,14 @@ static void failed_requests_count_until_one_succeeds(void **)
 		  "error requests", "status 500" },
 		{ "'Failures':3,'Code':200,'ByTask':true,'Failed':50", "'Served':60", "info requests",
 		  "broken connection" },
-		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':50", "'Recent':8", "error requests",
-		  "most requests for shop.test have failed|18 of 28" },
-		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':50", "'Recent':80", "info requests",
-		  "some requests" },
-		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':50,'Code':200", "'Recent':8",
-		  "info requests", "most requests" },
+		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':50", "'Recent':8", "info requests",
+		  "some requests for shop.test have failed|18 of 28" },
 		{ "'Recent':9,'RecentFailed':8,'RecentStreaks':2,'Error':50",
 		  "'Recent':9,'RecentFailed':8,'RecentStreaks':2", "", "" },
 		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':200000000000", "'Recent':8", "", "" },
 		{ "'Failures':3,'Code':200,'GRPC':14,'ByTask':true,'Failed':50", "'Served':60", "error requests",
 		  "status UNAVAILABLE from the program|3 have failed" },
-		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':50,'Code':2", "'Recent':8", "error requests",
+		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':50,'Code':2", "'Recent':8", "info requests",
 		  "the last one was not HTTP|the ports of" },
 		{ "'Failures':3,'Failed':50", "'Served':60", "error requests", "shop.test get no answer" },
 		{ "'Failures':3,'Code':302,'ByTask':true,'Failed':50,'Served':60", "'Failures':0", "error requests",
@@ -655,10 +652,10 @@ static void report_requests(const char *members)
 static void it_says_whether_it_has_seen_a_success(void **)
 {
 	add_named(1, "web", "shop.test");
-	report_requests("'Served':3000000000,'Succeeded':3000000000,'Recent':9,'RecentFailed':8");
+	report_requests("'Served':3000000000,'Succeeded':3000000000,'Recent':9,'RecentFailed':4");
 	assert_string_equal(assess("web"), "");
 	assert_string_equal(answer.reason, "a request to it succeeded 3 s ago");
-	assert_string_equal(answer.checked.v[answer.checked.n - 1], "8 of 9 requests failed in the last minute");
+	assert_string_equal(answer.checked.v[answer.checked.n - 1], "4 of 9 requests failed in the last minute");
 
 	anew();
 	add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 90);
@@ -725,7 +722,7 @@ static void a_failure_behind_a_proxy_shows_the_error_of_the_callee(void **)
 {
 	static const char *const rows[][3] = {
 		{ "1000000000", "it calls api, which has logged an error at that time:|log: KeyError|", "info log" },
-		{ "200000000000", "it calls api|the fault is in this program, or in a service that it calls", "" },
+		{ "700000000000", "it calls api|the fault is in this program, or in a service that it calls", "" },
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		const struct md_task *front = add_task(add_named(1, "web", "shop.test"), MD_TASK_RUNNING, 300);

@@ -31,6 +31,22 @@ static void names_count_while_they_are_on_another_network(void **)
 	assert_string_equal(assess("web"), "");
 }
 
+static void a_name_is_an_alarm_while_its_lookups_recur(void **)
+{
+	static const char *const rows[][2] = {
+		{ "'Count':3", "warning network" },
+		{ "'Count':2", "info network" },
+		{ "'Count':3,'Age':46000000000", "info network" },
+	};
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
+		add_service(2, "db", "");
+		struct md_task *t = add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 50);
+		CLEAN_FREE char *names = xasprintf("{'Names':[{'Task':'%s','Name':'db',%s}]}", t->meta.id, rows[i][0]);
+		assert_int_equal(send_record(t->node.s, t, names), 0);
+		expect("web", rows[i][1], "");
+	}
+}
+
 static void the_name_of_a_task_is_no_typing_error(void **)
 {
 	attach(web = add_service(1, "web", "'ContainerSpec':{'Env':['PEER=db1']}"), 1, "web");
@@ -251,6 +267,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(calls_that_no_node_counts_are_untried),
 		TEST(names_count_while_they_are_on_another_network),
+		TEST(a_name_is_an_alarm_while_its_lookups_recur),
 		TEST(the_name_of_a_task_is_no_typing_error),
 		TEST(a_network_is_advised_for_all_of_a_pod_and_a_split),
 		TEST(the_name_of_the_machine_needs_no_dns_server),

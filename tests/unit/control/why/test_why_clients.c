@@ -3,7 +3,7 @@
 #include "control/why/history.h"
 #include "tests/support/why_world.h"
 
-#define UNANSWERED "'Unanswered':{'Count':5,'First':90000,'Last':99000,'Gap':2000}"
+#define UNANSWERED "'Unanswered':{'Count':5,'First':80000,'Last':99000,'Gap':2000}"
 #define LONG_AGO "'Unanswered':{'Count':5,'First':1000,'Last':9000,'Gap':2000}"
 
 static struct md_task *add_server(int state, int64_t age_s)
@@ -45,11 +45,9 @@ static void clients_without_an_answer_are_an_error(void **)
 		{ "'LastServed':500," UNANSWERED, "error clients" },
 		{ UNANSWERED, "" }, /* The port has never answered, like that of syslog. */
 		{ "'LastServed':500,'Unanswered':{'Count':2,'First':90000,'Last':99000}", "" },
-		{ "'LastServed':500,'Unanswered':{'Count':40,'First':98500,'Last':99000}", "" }, /* It was a scanner. */
-		{ "'LastServed':500,'Usual':2," UNANSWERED, "" }, /* Scanners have come between its clients before. */
-		{ "'LastServed':500,'Usual':2,'Held':3," UNANSWERED, "error clients" },
+		{ "'LastServed':500,'Unanswered':{'Count':400,'First':91000,'Last':99000}",
+		  "" }, /* It was a scanner. */
 		{ "'LastServed':500," LONG_AGO, "" },
-		{ "'LastServed':500,'Held':5," LONG_AGO, "" },
 	};
 
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
@@ -68,16 +66,15 @@ static void clients_count_together_while_all_tasks_hang(void **)
 {
 #define ONE "'LastServed':500,'Unanswered':{'Count':1,'First':99000,'Last':99000}"
 	static const char *const rows[][3] = {
-		{ "'Held':1," ONE, "'Served':0", "error clients" },
-		{ ONE, "'Served':0", "" },                      /* The program has closed that socket. */
-		{ "'Held':1," ONE, "'Served':5000000000", "" }, /* A client was answered in between. */
+		{ ONE, "'Served':0", "error clients" },
+		{ ONE, "'Served':5000000000", "" }, /* A client was answered in between. */
 	};
 
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		anew();
 		const struct md_task *a = add_running();
 		report_outcomes(a->node.s, a,
-		                "'Ports':[{'Port':80,'LastServed':500,'Held':2,'Unanswered':{'Count':2,'First':70000,'"
+		                "'Ports':[{'Port':80,'LastServed':500,'Unanswered':{'Count':2,'First':70000,'"
 		                "Last':90000}}]");
 
 		const struct md_task *b = add_running();

@@ -33,11 +33,24 @@ static void the_first_rule_that_fits_decides(void **)
 
 static void a_failure_counts_while_it_recurs(void **)
 {
-	assert_true(why_recurs(45 * S, 0));
-	assert_false(why_recurs(46 * S, 0));
-	assert_true(why_recurs(165 * S, 60 * S));
-	assert_false(why_recurs(166 * S, 60 * S));
-	assert_false(why_recurs(601 * S, INT64_MAX));
+	static const struct {
+		struct why_failures failures;
+		bool recurs, without_burst;
+	} rows[] = {
+		{ { 3, 65 * S, 45 * S, 10 * S }, true, true },
+		{ { 2, 65 * S, 45 * S, 10 * S }, false, false },
+		{ { 3, 46 * S, 46 * S, 0 }, false, false },
+		{ { 3, 285 * S, 165 * S, 60 * S }, true, true },
+		{ { 3, 286 * S, 166 * S, 60 * S }, false, false },
+		{ { 3, INT64_MAX, 601 * S, INT64_MAX }, false, false },
+		{ { 500, 9 * S, 0, 0 }, true, false },
+		{ { 500, 309 * S, 0, 300 * S }, true, false },
+	};
+
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		assert_int_equal(why_recurs(rows[i].failures), rows[i].recurs);
+		assert_int_equal(why_recurs(why_merge_burst(rows[i].failures)), rows[i].without_burst);
+	}
 }
 
 static const struct md_task *add_server(const char *task_facts)
@@ -87,7 +100,7 @@ static void check(const struct situation *s, size_t row)
 #define SERVED(s) "'Clients':[{'Service':$S,'Served':" #s "000000000}]"
 #define UNREAD(s, more) "'Unread':[{'Task':$T,'Port':80,'Waited':" #s "000000000" more "}]"
 #define OUTCOMES(members) "'Outcomes':{'TaskID':$T,'Now':100000," members "}"
-#define GAVE_UP(series) OUTCOMES("'Ports':[{'Port':80,'LastServed':500,'Held':9,'Unanswered':" series "}]")
+#define GAVE_UP(series) OUTCOMES("'Ports':[{'Port':80,'LastServed':500,'Unanswered':" series "}]")
 #define OLD_ADDRESS(series)                                                                                            \
 	OUTCOMES("'Calls':[{'Kind':'address','Peer':'10.0.1.2','Port':80,'Failure':'dropped','Reason':'unknown_dst',"  \
 	         "'Failures':" series "},{'Inbound':true,'Kind':'outside','LastAnswer':9000}]")
@@ -134,6 +147,8 @@ static void behind_a_proxy_only_statuses_count(void **)
 		{ REQUESTS(EARLIER "'Code':500,'Failed':99000000000,'Pause':60000000000"), STATE_FAILING, "", "error" },
 		{ REQUESTS(EARLIER "'Code':404,'Failed':1000000000"), STATE_SERVING, "", "info requests" },
 		{ REQUESTS(EARLIER "'Failed':1000000000"), STATE_FAILING, "", "error requests" },
+		{ REQUESTS("'Failures':3,'Failed':1000000000"), STATE_UNKNOWN, "", "info requests" },
+		{ REQUESTS("'Served':3,'Succeeded':3,'Recent':18,'RecentFailed':12"), STATE_UNKNOWN, "but most", "" },
 		{ REQUESTS(EARLIER "'Failed':1000000000,'AnswersOthers':true"), STATE_SERVING, "", "info requests" },
 	};
 

@@ -43,16 +43,6 @@ static void a_crawler_leaves_room_for_services_and_failures(void **)
 	assert_string_equal(t.calls.v[OUTCOME_ADDRESSES_MAX + 1].peer, "db");
 }
 
-static void a_series_lasts_through_a_backoff(void **)
-{
-	struct outcome_series s = { 0 };
-	outcome_series_add(&s, 1, 1000);
-	assert_false(outcome_series_lasts(&s, 12000, 10000));
-	outcome_series_add(&s, 1, 31000);
-	assert_true(outcome_series_lasts(&s, 91000, 10000));
-	assert_false(outcome_series_lasts(&s, 102000, 10000));
-}
-
 static void reply(struct task_outcomes *t, enum outcome_reply how, uint64_t count, uint64_t at_ms)
 {
 	outcomes_add_reply(t, how, &(struct outcome_event){ .port = 80, .count = count, .at_ms = at_ms });
@@ -63,15 +53,19 @@ static void clients_are_unanswered_until_one_is_served(void **)
 	SCH_LOCAL(task_outcomes, t);
 	reply(&t, REPLY_RELEASED, 1, 1100);
 	reply(&t, REPLY_ABANDONED, 4, 1000);
-	reply(&t, REPLY_CUT, 2, 2000);
+	reply(&t, REPLY_ABANDONED, 2, 2000);
 	assert_int_equal(t.ports.v->unanswered.count, 6);
-	assert_int_equal(t.ports.v->held, 3);
+
+	reply(&t, REPLY_RELEASED, 1, 2500);
+	assert_int_equal(t.ports.v->unanswered.count, 1);
+	assert_int_equal(t.ports.v->unanswered.first_ms, 2500);
+	reply(&t, REPLY_CUT, 9, 2600);
+	assert_int_equal(t.ports.v->unanswered.count, 1);
 
 	/* A client that closes its side after the request is answered all the same. */
 	reply(&t, REPLY_SERVED, 1, 3001);
 	reply(&t, REPLY_ABANDONED, 1, 3000);
 	assert_false(outcomes_have_failure(&t));
-	assert_int_equal(t.ports.v->held, 0);
 }
 
 int main(void)
@@ -79,7 +73,6 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_answer_ends_the_failures_before_it_in_any_order),
 		cmocka_unit_test(a_crawler_leaves_room_for_services_and_failures),
-		cmocka_unit_test(a_series_lasts_through_a_backoff),
 		cmocka_unit_test(clients_are_unanswered_until_one_is_served),
 	};
 	return cmocka_run_group_tests_name("outcomes", tests, NULL, NULL);
