@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Takes commands from the answers of `meshctl why` and `doctor`, fills their capitals in, and runs them in a lab."""
+import itertools
 import json
 import re
 import shlex
@@ -88,8 +89,9 @@ def start(lab: Any, name: str, line: str) -> None:
 def obey(lab: Any, name: str, cause: str, chosen: str = "", /, **words: str) -> None:
     """Runs the advised commands that contain chosen."""
     for command in advised(lab, name, cause, chosen):
-        for step in command.split(" && "):
-            run(lab, *filled(step, words))
+        for is_operator, step in itertools.groupby(filled(command, words), "&&".__eq__):
+            if not is_operator:
+                run(lab, *step)
 
 
 def self_signed(folder: Path, name: str, age_days: int = 0) -> tuple[Path, Path]:
