@@ -318,13 +318,11 @@ static bool has_search_domain(const struct inquiry *q, const struct why_name *as
 }
 
 /* A crawler or a mail server looks up the outside names that its work brings, and goes on without them. */
-static bool is_own_affair(const struct inquiry *q, const char *name, bool hit_client)
+static bool is_own_affair(const struct inquiry *q, const char *name)
 {
 	if (!strchr(name, '.') || is_name_of_machine(name) || !has_egress(q))
 		return false;
-	if (why_is_failing(q) || why_clients_fail(q))
-		return false;
-	return !hit_client || why_success_age(q);
+	return !why_is_failing(q) && !why_clients_fail(q);
 }
 
 /* Returns whether it has added a finding. Names that no service has are told only if the log or the spec points to them. */
@@ -347,8 +345,7 @@ static bool assess_name(struct inquiry *q, const struct md_task *t, const struct
 	if (!logged && !has_search_domain(q, asked)) /* Many programs log the error without the name. */
 		logged = why_log_says(q, t, SAYS_LOOKUP_FAILED);
 
-	bool hit_client = why_hit_last_client(q, t, asked->age_ns);
-	if (!o.service && !in_spec && is_own_affair(q, name, hit_client))
+	if (!o.service && !in_spec && is_own_affair(q, name))
 		severity = FINDING_INFO;
 
 	struct finding *f;
@@ -361,8 +358,7 @@ static bool assess_name(struct inquiry *q, const struct md_task *t, const struct
 	else
 		return false;
 
-	if (hit_client)
-		q->last_client_failed = true;
+	q->work_failure_ns = why_newer(q->work_failure_ns, MAX(asked->age_ns, 1));
 	finding_evidence(f, "%s asked for it %s ago", why_task_name(q, t), why_span(q, asked->age_ns));
 	if (variable) /* The value is left out, because it may have a password. */
 		finding_evidence(f, "the name is in the variable %.*s", (int)strcspn(variable, "="), variable);

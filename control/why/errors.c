@@ -108,45 +108,34 @@ static void mention_trace(struct inquiry *q)
 struct repeated_error {
 	const struct why_error *error;
 	const struct md_task *task;
-	bool own; /* The program itself fails, and does not just log the mistake of a client. */
-	bool recurs;
+	bool own;   /* The program itself fails, and does not just log the mistake of a client. */
+	bool alarm; /* It is the program's own, and recurs. */
 };
 
-/* The program's own failures come first, then those that recur. The later one wins, unless the other is twice as frequent. */
-static bool outranks(const struct repeated_error *later, const struct repeated_error *earlier)
-{
-	if (later->own != earlier->own)
-		return later->own;
-	if (later->recurs != earlier->recurs)
-		return later->recurs;
-	return 2 * (uint64_t)later->error->count > earlier->error->count;
-}
-
-/* Replaces *worst if the task repeats an error that outranks it. */
+/* Replaces *worst if the task repeats a worse error: an alarm, or else a more frequent one. */
 static void find_repeated(const struct inquiry *q, const struct md_task *t, struct repeated_error *worst)
 {
 	const struct why_task *facts = why_facts_of(q, t);
 
 	LIST_EACH(&facts->errors, const struct why_error, e) {
-		if (e->count < WHY_FAILURES_MIN)
-			continue;
-
 		bool own = is_own_failure(facts, e) && !(e->traced && requests_succeed(q, e));
 		bool recurs = why_recurs(why_merge_burst(failures_of(e)));
-		bool lasts = recurs || (own && why_hit_last_client(q, t, e->last_ns));
-		struct repeated_error candidate = { .error = e, .task = t, .own = own, .recurs = recurs };
-		if (lasts && (!worst->error || outranks(&candidate, worst)))
-			*worst = candidate;
+		if (e->count < WHY_FAILURES_MIN || e->last_ns > WHY_PAUSE_MAX_NS || (!own && !recurs))
+			continue;
+
+		bool alarm = own && recurs;
+		if (!worst->error || (alarm == worst->alarm ? e->count >= worst->error->count : alarm))
+			*worst = (struct repeated_error){ e, t, own, alarm };
 	}
 }
 
 static void tell_repeated(struct inquiry *q, const struct repeated_error *r)
 {
 	const struct why_error *e = r->error;
-	if (!r->recurs)
-		q->last_client_failed = true;
+	if (r->own)
+		q->work_failure_ns = why_newer(q->work_failure_ns, MAX(e->last_ns, 1));
 
-	struct finding *f = why_add(q, r->own && r->recurs ? FINDING_WARNING : FINDING_INFO, FOUND_LOG,
+	struct finding *f = why_add(q, r->alarm ? FINDING_WARNING : FINDING_INFO, FOUND_LOG,
 	                            "the program runs, but logs the same error again and again");
 
 	why_show_error(f, e);

@@ -16,7 +16,8 @@
 
 #define WHY_LATE_NS (5 * NS_PER_SEC)         /* After this time, a program that listens elsewhere is worth a warning. */
 #define WHY_SLOW_START_NS (600 * NS_PER_SEC) /* A start that takes longer counts as one that never ends. */
-#define WHY_LOG_SHOWN 4                      /* A finding shows so many lines of a log. */
+#define WHY_REACTION_MS 10000 /* A client, the call that it causes and its answer lie within this time. */
+#define WHY_LOG_SHOWN 4       /* A finding shows so many lines of a log. */
 
 /* A shell ends with these codes. For a program that a signal has ended, it adds the signal's number to the last one. */
 #define WHY_EXIT_NOT_EXECUTABLE 126
@@ -59,9 +60,9 @@ struct inquiry {
 	struct why_tasks failed;                     /* These have the present spec. The oldest comes first. */
 	bool keeps_failing;                          /* A finding says that its tasks fail again and again. */
 	bool lookups_fail;                           /* A finding says that name servers fail it. */
-	bool last_client_failed;                     /* A call, lookup or error came with a task's last client. */
-	int64_t failure_ns;                          /* Clients without an alarm have last failed so long ago, or 0. */
-	struct str_list wrong_ports;                 /* Each finding about a wrong port adds "SPLIT:PORT SERVICE". */
+	int64_t work_failure_ns;     /* A call, a lookup or the program has last failed so long ago, or 0. */
+	int64_t failure_ns;          /* Clients without an alarm have last failed so long ago, or 0. */
+	struct str_list wrong_ports; /* Each finding about a wrong port adds "SPLIT:PORT SERVICE". */
 };
 
 /* ---- inquiry.c ---- */
@@ -334,8 +335,6 @@ const struct md_task *why_outcomes_task(const struct inquiry *q, const struct wh
 struct why_failures why_failures_of(const struct task_outcomes *o, const struct outcome_series *s);
 /* Returns when the task last got a connection from elsewhere, by the clock of its outcomes, or 0 if it never did. */
 uint64_t why_last_client_ms(const struct task_outcomes *o);
-/* Returns whether a failure of this age came with the task's last client, so that no success has followed it. */
-bool why_hit_last_client(const struct inquiry *q, const struct md_task *t, int64_t age_ns);
 /* Returns whether a finding so far says that the program fails. */
 bool why_is_failing(const struct inquiry *q);
 /* Adds the names of the other services that have accepted connections of its running tasks. */

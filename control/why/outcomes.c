@@ -15,7 +15,6 @@
 
 #define TOLD_MAX 4
 #define PEERS_MAX 8                  /* The lines about traffic name so many peers. */
-#define REACTION_MS 10000            /* What a client causes, or a failed call, follows it within this time. */
 #define SLACK_MS 1000                /* The events of one second come in any order. */
 #define SETTLED_NS (60 * NS_PER_SEC) /* After this time, a program listens on all its ports. */
 #define FRESH_NS (3 * NS_PER_SEC)    /* So young a failure shows the present state of the callee. */
@@ -57,21 +56,6 @@ uint64_t why_last_client_ms(const struct task_outcomes *o)
 		if (c->inbound && c->kind != OUTCOME_LOCALHOST && c->answered_ms > last)
 			last = c->answered_ms;
 	return last;
-}
-
-static bool hit_last_client(const struct task_outcomes *o, int64_t age_ns)
-{
-	uint64_t client_ms = why_last_client_ms(o);
-	int64_t later_ms = outcome_age_ns(o, client_ms) / NS_PER_MS - age_ns / NS_PER_MS;
-	return client_ms && later_ms > -SLACK_MS && later_ms < REACTION_MS;
-}
-
-bool why_hit_last_client(const struct inquiry *q, const struct md_task *t, int64_t age_ns)
-{
-	LIST_EACH(&q->facts->outcomes, const struct why_outcomes, o)
-		if (why_outcomes_task(q, o) == t)
-			return hit_last_client(&o->of, age_ns);
-	return false;
 }
 
 /* ---- which failures count ---- */
@@ -120,7 +104,8 @@ static bool was_fatal(const struct inquiry *q, const struct failure *x)
 	if (!why_has_failed(x->task) || !why_has_current_spec(q, x->task))
 		return false;
 
-	bool until_end = x->of->ended_ms <= x->call->failures.last_ms + REACTION_MS || keeps_failing(x->of, x->call);
+	bool until_end =
+		x->of->ended_ms <= x->call->failures.last_ms + WHY_REACTION_MS || keeps_failing(x->of, x->call);
 	return until_end && !has_fallen_back(x->of, x->call);
 }
 
@@ -136,7 +121,7 @@ static bool fails_for_clients(const struct task_outcomes *o, const struct outcom
 			first_ms = MIN(first_ms, c->first_answered_ms);
 		}
 
-	bool goes_on_alone = failed->failures.last_ms > why_last_client_ms(o) + REACTION_MS;
+	bool goes_on_alone = failed->failures.last_ms > why_last_client_ms(o) + WHY_REACTION_MS;
 	return clients && failed->failures.count >= clients && failed->failures.first_ms >= first_ms && !goes_on_alone;
 }
 
@@ -611,8 +596,8 @@ static void collect(struct inquiry *q, const struct md_task *t, const struct tas
 	bool failing = why_is_failing(q);
 	LIST_EACH(&o->calls, const struct outcome_call, c) {
 		struct failure x = { .task = t, .of = o, .call = c };
-		if (c->failures.count && md_task_wanted(t) && hit_last_client(o, age_of(&x)) && is_needed(q, &x))
-			q->last_client_failed = true;
+		if (c->failures.count && md_task_wanted(t) && is_needed(q, &x))
+			q->work_failure_ns = why_newer(q->work_failure_ns, MAX(age_of(&x), 1));
 
 		x.severity = severity_of(q, &x, failing);
 		if (x.severity == FINDING_OK)

@@ -51,6 +51,15 @@ static void take_run(const struct inquiry *q, struct why_seen *seen)
 	seen->has_tasks = q->running.len || seen->success_ns;
 }
 
+static bool was_served_since(const struct inquiry *q, const struct why_requests *failed)
+{
+	LIST_EACH(&q->facts->requests, const struct why_requests, r)
+		if (ID_EQ(r->service, failed->service) && streq(r->name, failed->name) && r->served_ns &&
+		    r->served_ns < failed->failed_ns)
+			return true;
+	return false;
+}
+
 /* Once a proxy has seen requests, only their statuses count, because the bytes of an error page are an answer too. */
 static void take_clients(const struct inquiry *q, struct why_seen *seen)
 {
@@ -64,21 +73,25 @@ static void take_clients(const struct inquiry *q, struct why_seen *seen)
 		seen->by_status = true;
 		requests += r->recent;
 		failed += r->recent_failed;
-		if (r->failures && r->code / 100 != 4 && !r->answers_others)
+		if (r->failures && r->code / 100 != 4 && !r->answers_others) {
 			seen->failure_ns = why_newer(seen->failure_ns, r->failed_ns);
+			seen->others_fail |= r->failures >= WHY_FAILURES_MIN && !was_served_since(q, r);
+		}
 		if (!has_ended(q, &r->succeeded_by))
 			seen->success_ns = why_newer(seen->success_ns, r->succeeded_ns);
 	}
 	if (!seen->by_status)
 		seen->success_ns = why_answer_age(q);
 
-	seen->most_fail = failed > requests / 2;
+	seen->others_fail |= failed > requests / 2;
 	seen->has_tasks = q->running.len;
 	seen->by_earlier = !has_run_for(q, seen->success_ns);
 	seen->failure_ns = why_newer(seen->failure_ns, q->failure_ns);
-	if (q->last_client_failed && !seen->by_status)
+
+	/* Without a status, the answer that follows such a failure may be an error. */
+	if (q->work_failure_ns && !seen->by_status)
 		seen->failure_ns =
-			1; /* The answer to that client may have been an error, so the failure is the newer one. */
+			why_newer(seen->failure_ns, MAX(q->work_failure_ns - WHY_REACTION_MS * NS_PER_MS, 1));
 }
 
 static const char *success_text(struct inquiry *q, const struct why_seen *seen)
@@ -106,9 +119,9 @@ static const char *reason_of(struct inquiry *q, enum why_rule rule, const struct
 	case RULE_NO_SUCCESS:
 		return "no success was seen";
 	case RULE_FAILED_SINCE:
-		if (seen->most_fail)
-			return why_text(q, "%s, but most of the last minute have failed", success_text(q, seen));
-		return why_text(q, "%s, and a failure has followed", success_text(q, seen));
+		if (seen->failure_ns && seen->failure_ns < seen->success_ns)
+			return why_text(q, "%s, and a failure has followed", success_text(q, seen));
+		return why_text(q, "%s, but others have failed", success_text(q, seen));
 	case RULE_SUCCESS:
 		break;
 	}

@@ -37,7 +37,8 @@ static void tell_unread(struct inquiry *q, const struct md_task *t, const struct
 
 void why_assess_unread(struct inquiry *q)
 {
-	if (why_has_harm(q))
+	/* An ejected task gets no clients, and has a finding with a remedy. */
+	if (why_has_harm(q) || WHY_HAS(q, FINDING_WARNING, FOUND_EJECTED))
 		return;
 
 	LIST_EACH(&q->facts->unread, const struct why_unread, u)

@@ -30,8 +30,8 @@ struct why_decision why_decide(const struct why_seen *seen)
 	if (!has_success)
 		return (struct why_decision){ STATE_UNKNOWN, RULE_NO_SUCCESS };
 
-	/* 6. A failure has followed the last success, or most requests fail. */
-	if (seen->most_fail || (seen->failure_ns && seen->failure_ns < seen->success_ns))
+	/* 6. A failure has followed the last success, or other requests fail. */
+	if (seen->others_fail || (seen->failure_ns && seen->failure_ns < seen->success_ns))
 		return (struct why_decision){ STATE_UNKNOWN, RULE_FAILED_SINCE };
 
 	/* 7. The last thing that was seen is a success. */

@@ -17,7 +17,7 @@ struct why_seen {
 	bool has_tasks;    /* A task runs, or the job has completed. */
 	bool by_status;    /* A proxy has seen the status of the last success, which therefore was no error page. */
 	bool by_earlier;   /* The last success was that of a task that no longer runs. */
-	bool most_fail;    /* Most requests of the last minute have failed. */
+	bool others_fail;  /* Most requests of the last minute have failed, or the last ones of one name. */
 	int64_t success_ns, failure_ns;
 };
 

@@ -18,7 +18,7 @@ static void a_repeated_error_is_told_while_it_lasts(void **)
 		{ "error: forbidden, request: \\'GET / HTTP", 20, 1, "warning log" },
 		{ "Failed to save: Permission denied", 20, 1, "warning log" },
 		{ "error: permission denied for table a", 20, 1, "info log" },
-		{ "CRITICAL timeout", 20, 55, "" },
+		{ "CRITICAL timeout", 20, 55, "info log" },
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
 		CLEAN_FREE char *json = xasprintf("'Ran':90000000000,'Errors':[{'Text':'%s','Count':10,'Lines':%d,"

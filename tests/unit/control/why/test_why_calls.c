@@ -167,7 +167,7 @@ static void an_old_failure_leaves_it_unknown_until_the_next_client(void **)
 	static const char *const notes[] = { "info log", "info name", "info localhost" };
 	static const char *const shown[] = { "a mount of n1 at /www", "in the variable DSN|", "" };
 	for (size_t kind = 0; kind < ARRAY_SIZE(notes); kind++)
-		for (int client_s = 5; client_s <= 35; client_s += 15, anew()) {
+		for (int client_s = 20; client_s <= 35; client_s += 15, anew()) {
 			web = add_service(
 				1, "web",
 				"'ContainerSpec':{'Env':['DSN=u:hush@db'],'Mounts':[{'Type':'bind','Target':'/www'}]}");

@@ -148,7 +148,14 @@ static void behind_a_proxy_only_statuses_count(void **)
 		{ REQUESTS(EARLIER "'Code':404,'Failed':1000000000"), STATE_SERVING, "", "info requests" },
 		{ REQUESTS(EARLIER "'Failed':1000000000"), STATE_FAILING, "", "error requests" },
 		{ REQUESTS("'Failures':3,'Failed':1000000000"), STATE_UNKNOWN, "", "info requests" },
-		{ REQUESTS("'Served':3,'Succeeded':3,'Recent':18,'RecentFailed':12"), STATE_UNKNOWN, "but most", "" },
+		{ REQUESTS("'Served':3,'Succeeded':3,'Recent':18,'RecentFailed':12"), STATE_UNKNOWN, "but others", "" },
+		{ REQUESTS(EARLIER "'Code':502,'Failed':99000000000},{'Service':$S,'Name':'other.test','Served':3,'"
+		                   "Succeeded':3"),
+		  STATE_UNKNOWN, "but others", "info requests" },
+		{ REQUESTS(
+			  EARLIER
+			  "'Code':502,'Failed':99000000000},{'Service':$S,'Name':'shop.test','Served':3,'Succeeded':3"),
+		  STATE_SERVING, "", "" },
 		{ REQUESTS(EARLIER "'Failed':1000000000,'AnswersOthers':true"), STATE_SERVING, "", "info requests" },
 	};
 
