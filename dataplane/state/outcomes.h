@@ -59,7 +59,7 @@ struct outcome_call {
 struct outcome_port {
 	uint16_t port;
 	uint64_t served_ms; /* A connection on which the task had sent data has last ended at this time. */
-	struct outcome_series unanswered; /* Since then, and since it last closed a connection, these clients got no data. */
+	struct outcome_series unanswered; /* These clients got no data since it last closed a connection. */
 };
 struct outcome_name {
 	char *name;

@@ -111,7 +111,7 @@ def test_a_port_that_never_answers_is_no_fault(lab: Lab) -> None:
         set_mode(lab, name, "hang")
 
     def is_told() -> bool:
-        lab.exec(caller, "sh", "-c", "for name in syslog api; do echo line | timeout 0.5 nc $name 8000; done")
+        lab.exec(caller, "sh", "-c", "for name in syslog api; do echo line | timeout 1 nc $name 8000; done", rc=None)
         return "clients" in alarms(lab, "api")
 
     wait_for(is_told, 30, "the finding")
