@@ -43,7 +43,7 @@ int64_t why_answer_age(const struct inquiry *q)
 {
 	int64_t age = 0;
 	LIST_EACH(&q->facts->clients, const struct why_clients, c)
-		if (streq(c->service.s, q->service->meta.id))
+		if (strcmp(c->service.s, q->service->meta.id) == 0)
 			age = why_newer(age, c->served_ns);
 	TASK_EACH(&q->running, t)
 		age = why_newer(age, why_facts_of(q, t)->answered_ns);
@@ -163,7 +163,7 @@ static void find_refusals(const struct inquiry *q, struct harm *out)
 
 	LIST_EACH(&q->facts->clients, const struct why_clients, c) {
 		int64_t first_ns = c->third_refused_ns;
-		if (!streq(c->service.s, q->service->meta.id) || first_ns <= 0 ||
+		if (strcmp(c->service.s, q->service->meta.id) != 0 || first_ns <= 0 ||
 		    came_after(why_answer_age(q), first_ns))
 			continue;
 
@@ -185,7 +185,7 @@ static struct harm find_harm(const struct inquiry *q)
 		if (!t || md_task_ended(t) || !md_task_wanted(t))
 			continue;
 
-		if (streq(t->service.s, q->service->meta.id))
+		if (strcmp(t->service.s, q->service->meta.id) == 0)
 			find_unanswered(q, t, &o->of, &sum, &harm);
 		else
 			find_failed_calls(q, t, &o->of, &harm);
@@ -204,7 +204,7 @@ static bool requests_fail(const struct inquiry *q)
 	struct why_failures f = { .last_ns = INT64_MAX };
 
 	LIST_EACH(&q->facts->requests, const struct why_requests, r) {
-		if (!r->failures || r->code / 100 == 4 || !streq(r->service.s, q->service->meta.id))
+		if (!r->failures || r->code / 100 == 4 || strcmp(r->service.s, q->service->meta.id) != 0)
 			continue;
 		bool may_be_poll = !r->code && (r->answers_others || !success_ns);
 		if (may_be_poll || came_after(success_ns, r->failed_ns))
