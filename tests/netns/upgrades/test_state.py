@@ -6,10 +6,12 @@ To add one, as root, with the programs of the release that first has the level: 
 import glob
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
 from collections.abc import Callable
+from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../support"))
 from meshlab import BUILD, IMAGE, MESHD, Lab, wait_for  # noqa: E402
@@ -117,6 +119,12 @@ def same(want, have):
     return want == have
 
 
+def expected(archive: str) -> Any:
+    """Returns what the API gave when the archive was made. Today it hides the content of a secret in a stack's file."""
+    with open(archive.replace(".tar.xz", ".json")) as f:
+        return json.loads(re.sub(r'(\\"content\\": \\")[^\\]*', r"\1(hidden)", f.read()))
+
+
 def restart(lab: Lab, meshd: str = MESHD, archive: str = "") -> None:
     lab.verb("stop", 1)
     if archive:
@@ -138,8 +146,7 @@ def test_a_daemon_without_a_feature_keeps_what_that_has_stored(fresh_lab: Callab
         lab.meshctl(1, "config", "rm", feature)
 
     restart(lab)
-    with open(archive.replace(".tar.xz", ".json")) as f:
-        assert same(json.load(f), kept(lab))
+    assert same(expected(archive), kept(lab))
 
 
 def test_a_state_of_each_level_opens(fresh_lab):
@@ -147,8 +154,7 @@ def test_a_state_of_each_level_opens(fresh_lab):
     archives = sorted(glob.glob(f"{STATE}/level-*.tar.xz"))
     assert archives
     for archive in archives:
-        with open(archive.replace(".tar.xz", ".json")) as f:
-            want = json.load(f)
+        want = expected(archive)
         restart(lab, archive=archive)
         have = kept(lab)
         if "member" in want:
