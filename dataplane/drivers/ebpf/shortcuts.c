@@ -102,5 +102,5 @@ unsigned ebpf_link_to(const struct ebpf *e, const struct ip_addr *node)
 {
 	const struct abi_node *route = table_get(&e->nodes, node->b);
 
-	return route && !route->flags && !e->runtime->via_device ? route->ifindex : 0;
+	return route && !(route->flags & NODE_ENCRYPTS) && !e->runtime->via_device ? route->ifindex : 0;
 }
